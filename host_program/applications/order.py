@@ -8,7 +8,7 @@ from collections.abc import Callable
 from host_program.applications import progress, project, selection
 from host_program.applications.project import Application
 from host_program.system import systemd
-from host_program.system.process import timeout_factor
+from host_program.system.process import timeout_factor, wait_until
 
 # An earlier application may itself wait for a later one, so the order holds only for so long.
 EARLIER_SECONDS, REMOVAL_SECONDS = 60.0, 900.0
@@ -38,11 +38,7 @@ def _sees_it_finish(other: Application) -> bool:
     if progress.last_step(other) == progress.DONE:
         time.sleep(PAUSE)
         return False
-    for _ in range(PAUSES):
-        time.sleep(PAUSE)
-        if progress.last_step(other) == progress.DONE:
-            return True
-    return False
+    return wait_until(lambda: progress.last_step(other) == progress.DONE, PAUSE * PAUSES, PAUSE)
 
 
 def _is_at_work(name: str, *, is_removal: bool) -> bool:

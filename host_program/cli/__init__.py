@@ -1,7 +1,4 @@
-"""Run the commands of commands.py: validate their arguments, print their help, and import their modules on demand.
-
-argparse is not used, because importing it takes longer than most commands.
-"""
+"""Run the commands of commands.py: validate their arguments, print their help, and import their modules on demand."""
 
 from __future__ import annotations
 
@@ -9,13 +6,11 @@ import os
 from collections.abc import Callable
 from importlib import import_module
 
-from host_program.cli.commands import COMMANDS, INTERNAL, OPTIONS, Command, Word
+from host_program.cli.commands import COMMANDS, INTERNAL, OPTIONS, USAGE, Command, Word
 from host_program.settings import Host, load_host
 from host_program.system.output import PROGRAM, Failure, say, warn
 from host_program.system.process import widen_path
 
-# Monitoring plugins exit with 3 if they could not check, and so does every usage error.
-USAGE = 3
 HELP_OPTIONS = {"-h", "--help"}
 
 
@@ -50,32 +45,25 @@ def dispatch(argv: list[str]) -> int:
     if command is None:
         raise Failure(unknown_command(name), USAGE)
     # The arguments of "consul" are those of Consul's own command.
-    is_help = bool(HELP_OPTIONS.intersection(arguments[:1] if name == "consul" else arguments))
-    if name in COMMANDS and is_help:
+    is_passed_on = name == "consul"
+    if name in COMMANDS and HELP_OPTIONS.intersection(arguments[:1] if is_passed_on else arguments):
         print_command_help(name, command)
         return 0
-    refuse_wrong_arguments(name, command, arguments)
-    return resolve(command.target)(load_host(root), arguments)
+    if is_passed_on or name in INTERNAL:
+        if not (command.takes_several or (set(arguments) <= set(command.hidden) and len(arguments) < 2)):
+            raise Failure(f"{name} takes {' or '.join(command.hidden) or 'no argument'}", USAGE)
+        return resolve(command.target)(load_host(root), arguments)
+    from host_program.cli.arguments import parse_arguments  # noqa: PLC0415 - see INTERNAL
+
+    options = parse_arguments(name, command, arguments)
+    return resolve(command.target)(load_host(root), **options)
 
 
-def resolve(target: str) -> Callable[[Host, list[str]], int]:
+def resolve(target: str) -> Callable[..., int]:
     """Import MODULE:FUNCTION and return the function."""
     module, _, function = target.partition(":")
-    imported: Callable[[Host, list[str]], int] = getattr(import_module(f"host_program.{module}"), function)
+    imported: Callable[..., int] = getattr(import_module(f"host_program.{module}"), function)
     return imported
-
-
-def refuse_wrong_arguments(name: str, command: Command, arguments: list[str]) -> None:
-    """Raise Failure with 3 unless the arguments are valid for the command."""
-    if command.parses:
-        return
-    names = tuple(word.name for word in command.words)
-    wrong = [each for each in arguments if each not in (*names, *command.hidden)]
-    if wrong or len(arguments) > 1 or (command.is_word_needed and not arguments):
-        *others, last = names or command.hidden or ("no argument",)
-        takes = f"{', '.join(others)} or {last}" if others else last
-        given = f', not "{wrong[0]}"' if wrong else ""
-        raise Failure(f"{name} takes {takes}{given}; see {PROGRAM} {name} --help", USAGE)
 
 
 def unknown_command(name: str) -> str:

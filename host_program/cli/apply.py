@@ -26,29 +26,29 @@ CHECK_FOLLOWS = "CONSUL_DOCKER_HOST_CHECK_FOLLOWS"
 _ONLY_APPLICATIONS = "CONSUL_DOCKER_HOST_ONLY_APPLICATIONS"
 
 
-def main(host: Host, arguments: list[str]) -> int:
+def main(
+    host: Host, *, render: bool = False, start_empty: str = "", package: bool = False, upgrade: bool = False
+) -> int:
     """Apply the settings; return 0, or REPORTED if a setting is wrong or a change has failed."""
-    if arguments == [Mode.RENDER.value] and is_chroot(host.root):
+    if render and is_chroot(host.root):
         warn("apply --render writes below /run, which is no part of an image; in a chroot, leave out --render")
         return changes.REPORTED
-    if arguments[:1] == ["--start-empty"]:
-        if arguments[1] not in selected(host):
-            warn(f"this host runs no application {arguments[1]}; it runs {', '.join(selected(host)) or 'none'}")
+    if start_empty:
+        if start_empty not in selected(host):
+            warn(f"this host runs no application {start_empty}; it runs {', '.join(selected(host)) or 'none'}")
             return changes.REPORTED
-        Application(host, arguments[1]).accept_empty_storage()
-        arguments = []
-    is_upgrade = arguments == ["--upgrade"]
+        Application(host, start_empty).accept_empty_storage()
     way_back.note(host)
     reconciliation = Reconciliation(
         host,
-        Mode.PACKAGE if is_upgrade else Mode("".join(arguments)),
-        is_reloaded=is_upgrade,
+        Mode.PACKAGE if package or upgrade else Mode.RENDER if render else Mode.ADMINISTRATOR,
+        is_reloaded=upgrade,
         updating=_update_first(host),
     )
-    if is_upgrade:
-        from host_program.cli import upgrade  # noqa: PLC0415 - only the package manager needs it
+    if upgrade:
+        from host_program.cli.upgrade import reporting_downtime  # noqa: PLC0415 - only the package manager needs it
 
-        with upgrade.reporting_downtime(host):
+        with reporting_downtime(host):
             is_ok = changes.execute(reconciliation.changes())
     else:
         is_ok = changes.execute(reconciliation.changes())
@@ -63,7 +63,7 @@ def main(host: Host, arguments: list[str]) -> int:
         for unfit in unfit_settings.find(reconciliation.host):
             warn("; ".join(unfit))
     # So that hosts which are changed one after the other are never drained together.
-    if is_upgrade or reconciliation.mode is Mode.ADMINISTRATOR:
+    if upgrade or reconciliation.mode is Mode.ADMINISTRATOR:
         is_serving = applications.wait(reconciliation.applications, WAIT_SECONDS * timeout_factor())
         is_ok = is_ok and (is_serving or CHECK_FOLLOWS in os.environ)
     return 0 if is_ok and reconciliation.is_ok else changes.REPORTED

@@ -6,7 +6,6 @@ The exit codes are those of monitoring plugins: 0 ok, 1 warn (also starting and 
 from __future__ import annotations
 
 import time
-from typing import NamedTuple
 
 from host_program.health.checks import Line, worst
 from host_program.health.examination import examine
@@ -22,21 +21,13 @@ UNKNOWN = 3
 VALUES = {OK: "1", WARN: "0.5", STARTING: "0.5", STOPPING: "0.5", BROKEN: "0"}
 
 
-class Options(NamedTuple):
-    """The options of the command."""
-
-    is_json: bool
-    prometheus: str
-
-
-def main(host: Host, arguments: list[str]) -> int:
+def main(host: Host, *, json: bool = False, prometheus: str = "") -> int:
     """Check the host and print or write the report; return the exit code."""
     try:
-        options = parse(arguments)
         if not have("ip"):
             raise Failure("cannot check: ip is not installed", UNKNOWN)
         facts, lines = examine(host)
-        report(host, lines, options, facts)
+        report(host, lines, facts, is_json=json, prometheus=prometheus)
     except Failure as failure:
         output.warn(str(failure))
         return UNKNOWN
@@ -50,39 +41,23 @@ def refresh_metrics(host: Host, arguments: list[str]) -> int:
     """Write METRICS_FILE for the timer, which fails only if that is impossible."""
     del arguments
     path = host.values["METRICS_FILE"]
-    return int(bool(path) and main(host, ["--prometheus", host.path(path)]) == UNKNOWN)
+    return int(bool(path) and main(host, prometheus=host.path(path)) == UNKNOWN)
 
 
-def parse(arguments: list[str]) -> Options:
-    """Return the options; a mistake raises Failure."""
-    is_json, prometheus = False, ""
-    rest = iter(arguments)
-    for argument in rest:
-        if argument == "--json":
-            is_json = True
-        elif argument == "--prometheus":
-            prometheus = next(rest, "")
-            if not prometheus:
-                raise Failure("--prometheus needs a file", UNKNOWN)
-        else:
-            raise Failure(f'check: unknown option "{argument}"; see consul-docker-host check --help', UNKNOWN)
-    return Options(is_json, prometheus)
-
-
-def report(host: Host, lines: tuple[Line, ...], options: Options, facts: Facts | None = None) -> None:
+def report(host: Host, lines: tuple[Line, ...], facts: Facts, *, is_json: bool, prometheus: str) -> None:
     """Print the lines in the requested form, and write the file of metrics; ``facts`` add those of the cluster."""
-    if options.is_json:
+    if is_json:
         output.say_json(as_json(lines))
-    elif not options.prometheus:
+    elif not prometheus:
         output.say(*as_text(lines))
-    if options.prometheus:
+    if prometheus:
         # Only this option needs them.
         from host_program.containers.registrar import metrics  # noqa: PLC0415
         from host_program.health.metrics import render  # noqa: PLC0415
         from host_program.system import shared_directory  # noqa: PLC0415
 
-        text = as_prometheus(lines) + (render(facts, int(time.time())) if facts else "") + metrics.read(host)
-        shared_directory.replace(options.prometheus, text.encode("ascii", "replace"))
+        text = as_prometheus(lines) + render(facts, int(time.time())) + metrics.read(host)
+        shared_directory.replace(prometheus, text.encode("ascii", "replace"))
 
 
 def as_text(lines: tuple[Line, ...]) -> list[str]:

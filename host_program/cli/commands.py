@@ -7,6 +7,9 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+# Monitoring plugins exit with 3 if they could not check, and so does every usage error.
+USAGE = 3
+
 
 class Word(NamedTuple):
     """An option or an action of a command: its name, what it does, and the name of its value if it takes one."""
@@ -14,13 +17,14 @@ class Word(NamedTuple):
     name: str
     meaning: str
     value: str = ""
+    is_repeated: bool = False
 
 
 class Command(NamedTuple):
     """A command: its module and function, one line for the list, its words, and the rest of its help.
 
-    ``hidden`` are words that only this package's scripts use. ``parses``: the module parses its arguments itself;
-    every other command takes one word at most.
+    ``hidden`` are words that only this package's scripts use. Unless it ``takes_several``, a command takes one word at
+    most. Its function gets the options and the ``operand`` by their names; ``operand_count`` is argparse's nargs.
     """
 
     target: str
@@ -28,7 +32,9 @@ class Command(NamedTuple):
     words: tuple[Word, ...] = ()
     hidden: tuple[str, ...] = ()
     is_word_needed: bool = False
-    parses: bool = False
+    takes_several: bool = False
+    operand: str = ""
+    operand_count: str | None = None
     usage: str = ""
     details: str = ""
 
@@ -65,7 +71,7 @@ no secret.""",
             Word("--list", "List the valid tokens, without their secrets"),
             Word("--revoke", "Revoke a token; hosts that have joined with it stay", "ID"),
         ),
-        parses=True,
+        takes_several=True,
         usage="[OPTIONS]",
         details="""
 Any number of hosts can join with one token. Keep it secret, also after it has
@@ -74,7 +80,9 @@ expired: it contains the gossip key.""",
     "join": Command(
         target="cli.join:join",
         summary="Join a cluster with a token, as a client or a server",
-        parses=True,
+        takes_several=True,
+        operand="sources",
+        operand_count="*",
         usage="[- | FILE]",
         details="""
 It reads the token from FILE, or with - from standard input or a prompt. Without
@@ -86,11 +94,11 @@ takes the cluster's secrets, if a rotation or a restore has changed them.""",
         target="cli.rotate:main",
         summary="Replace the cluster's gossip key and tokens, on a server",
         words=(
-            Word("--expel", "Remove a client that is cut off the network, and its secrets", "NODE"),
+            Word("--expel", "Remove a client that is cut off the network, and its secrets", "NODE", True),
             Word("--finish", "Retire the old secrets, and make a backup"),
             Word("--force", "Go on without members that are down or have the old secrets"),
         ),
-        parses=True,
+        takes_several=True,
         usage="[OPTIONS]",
         details="""
 After rotate, give each other member a new token with join, or replace it if it
@@ -117,7 +125,7 @@ the settings that would rejoin are reset. The host can then init or join again."
             Word("--json", "Print the report as JSON"),
             Word("--prometheus", "Write FILE for node_exporter's textfile collector", "FILE"),
         ),
-        parses=True,
+        takes_several=True,
         usage="[OPTIONS]",
         details="""
 Exit codes:
@@ -145,7 +153,9 @@ It changes nothing.""",
         target="cli.set:set_keys",
         summary="Set keys in /etc/default/consul-docker-host, and apply them",
         words=(Word("--no-apply", "Only write the file, as in an image or a script"),),
-        parses=True,
+        takes_several=True,
+        operand="words",
+        operand_count="+",
         usage="[--no-apply] KEY=VALUE...",
         details="""
 It keeps comments and other lines. If a value is invalid, it changes nothing and
@@ -155,7 +165,9 @@ exits with 3; otherwise it exits as apply does. Keys: man 5 consul-docker-host""
         target="cli.set:unset_keys",
         summary="Remove keys from /etc/default/consul-docker-host, and apply",
         words=(Word("--no-apply", "Only write the file, as in an image or a script"),),
-        parses=True,
+        takes_several=True,
+        operand="words",
+        operand_count="+",
         usage="[--no-apply] KEY...",
     ),
     "apply": Command(
@@ -166,7 +178,7 @@ exits with 3; otherwise it exits as apply does. Keys: man 5 consul-docker-host""
             Word("--start-empty", "Let an application start without its former data", "NAME"),
         ),
         hidden=("--package", "--upgrade"),
-        parses=True,
+        takes_several=True,
         usage="[--render | --start-empty NAME]",
         details="""
 It returns when a restarted Consul answers again, or after 60 s.
@@ -175,7 +187,9 @@ Docker is never restarted.""",
     "backup": Command(
         target="cli.backup:backup",
         summary="Save the cluster's data and secrets, on a server",
-        parses=True,
+        takes_several=True,
+        operand="file",
+        operand_count="?",
         usage="[FILE]",
         details="""
 It writes one verified tar.gz that only root can read; without FILE, into
@@ -185,7 +199,8 @@ BACKUP_DIR. Without a leader it saves what this server has.""",
         target="cli.backup:restore",
         summary="Restore a cluster from a backup, also on a new host",
         words=(YES,),
-        parses=True,
+        takes_several=True,
+        operand="file",
         usage="FILE [--yes]",
         details="""
 On a server of the same cluster it replaces all data, after a confirmation.
@@ -205,7 +220,7 @@ confirmation and a copy of its data, it becomes the only server.""",
     "consul": Command(
         target="consul.admin.command:main",
         summary="Run a Consul command that is blocked for others, such as keyring",
-        parses=True,
+        takes_several=True,
         usage="COMMAND [ARGUMENTS]",
         details="""
 A command that is not blocked goes to this host's agent. A blocked one needs
@@ -223,7 +238,9 @@ and stops it, unless the cluster would lose its quorum.""",
             Word("--all", "List the instances on all hosts, of every service or of NAME"),
             Word("--json", "Print the services as JSON"),
         ),
-        parses=True,
+        takes_several=True,
+        operand="name",
+        operand_count="?",
         usage="[--json] [--all [NAME]]",
         details="""
 Without --all it also shows what is not published, and why. With --all it shows
@@ -234,7 +251,9 @@ no instance.""",
         target="cli.drain:drain",
         summary="Take this host or some containers out of DNS",
         words=(YES, Word("--json", "Print the result as JSON")),
-        parses=True,
+        takes_several=True,
+        operand="containers",
+        operand_count="*",
         usage="[OPTIONS] [CONTAINER...]",
         details="""
 It returns when the catalog shows it and DRAIN_SECONDS have passed. It asks
@@ -246,7 +265,9 @@ A host stays drained until undrain, a container until undrain or its end.""",
         target="cli.drain:undrain",
         summary="Put what drain has taken out back into DNS",
         words=(Word("--json", "Print the result as JSON"),),
-        parses=True,
+        takes_several=True,
+        operand="containers",
+        operand_count="*",
         usage="[--json] [CONTAINER...]",
         details="""
 Without a container it undrains the host and all its containers. A maintenance
@@ -305,26 +326,27 @@ Removing the package leaves it on.""",
         is_word_needed=True,
     ),
 }
-# Commands for this package's scripts have no help, and they may change in any version.
+# Commands for this package's scripts have no help, and they may change in any version. They get their
+# arguments as a list, because a boot runs many of them, and importing argparse takes time.
 INTERNAL = {
     "advertise": Command("cli.internal:print_advertised_address"),
-    "application": Command("applications.command:main", parses=True),
+    "application": Command("applications.command:main", takes_several=True),
     "block-list": Command("consul.admin.block_list:main"),
     "catch-up": Command("consul.restarting.catching_up:main"),
     "cut-off": Command("firewall.firewall_block:main", hidden=("--first",)),
     "deploy": Command("cli.deploy:main"),
-    "failing": Command("applications.failing:main", parses=True),
+    "failing": Command("applications.failing:main", takes_several=True),
     "discard-keyring": Command("cli.consul:discard_keyring"),
-    "dnsmasq": Command("cli.dns:dnsmasq", parses=True),
+    "dnsmasq": Command("cli.dns:dnsmasq", takes_several=True),
     "forwarder": Command("dns.forwarder:main"),
-    "guard": Command("cli.firewall:guard", parses=True),
+    "guard": Command("cli.firewall:guard", takes_several=True),
     "join-unattended": Command("cli.unattended:main"),
     "metrics": Command("cli.check:refresh_metrics"),
     "next-step": Command("cli.internal:print_next_step"),
     "prepare-boot": Command("next_boot:main"),
-    "resolver": Command("cli.dns:resolver", parses=True),
+    "resolver": Command("cli.dns:resolver", takes_several=True),
     "watch": Command("cli.firewall:watch"),
-    "restart-consul": Command("cli.consul:restart", hidden=("--give-back", "--rolling"), is_word_needed=True),
+    "restart-consul": Command("cli.consul:restart", hidden=("--give-back", "--rolling")),
     "registrar": Command("cli.internal:run_registrar"),
     "registrator-missed": Command("containers.registrar.image:decide"),
     "registrator-token": Command("cli.consul:registrator_token"),

@@ -60,13 +60,13 @@ class Setting(NamedTuple):
     running: Any = None
 
 
-def main(host: Host, arguments: list[str]) -> int:
+def main(host: Host, *, json: bool = False) -> int:
     """Print the settings."""
     effective_config = effective.read(host)
     itself = api.ask(host, "agent/self")
     settings = collect(host, effective_config, itself.pick("DebugConfig"))
     faults = [str(fault) for fault in (*host.problems, *effective_config.config.faults)]
-    if arguments:
+    if json:
         shown = [setting._asdict() for setting in settings]
         output.say_json({"version": 1, "consul": _command(effective_config), "settings": shown, "faults": faults})
         return 0

@@ -3,24 +3,17 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Callable
 
 from host_program.system.output import Failure, report
 
-YES = "--yes"
 
-
-def by(arguments: list[str]) -> Callable[[str], None]:
-    """Return a function that states a consequence, and raises Failure unless the user or ``--yes`` accepts it."""
-
-    def confirm(consequence: str) -> None:
-        report(consequence)
-        if YES in arguments:
-            return
-        if not sys.stdin.isatty():
-            raise Failure(f"nothing is changed; to confirm without a terminal, add {YES}")
-        report('Type "yes" to continue:')
-        if sys.stdin.readline().strip().lower() != "yes":
-            raise Failure("nothing is changed")
-
-    return confirm
+def confirm(consequence: str, *, assume_yes: bool) -> None:
+    """State a consequence, and raise Failure unless the user accepts it."""
+    report(consequence)
+    if assume_yes:
+        return
+    if not sys.stdin.isatty():
+        raise Failure("nothing is changed; to confirm without a terminal, add --yes")
+    report('Type "yes" to continue:')
+    if sys.stdin.readline().strip().lower() != "yes":
+        raise Failure("nothing is changed")

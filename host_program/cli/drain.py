@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import Any
 
-from host_program.cli import confirm
+from host_program.cli.confirm import confirm
 from host_program.cluster import store
 from host_program.consul import api, quorum, releases
 from host_program.consul.admin import maintenance
@@ -16,25 +16,22 @@ from host_program.containers import drain as draining
 from host_program.containers.drain import Node
 from host_program.health.probes import servers
 from host_program.settings import Host
-from host_program.system.output import PROGRAM, Failure, say, say_json, shorten
+from host_program.system.output import PROGRAM, say, say_json, shorten
+from host_program.system.process import wait_until
 
-JSON = "--json"
-USAGE = 3
 HAND_OVER_SECONDS = 10.0
 
 
-def drain(host: Host, arguments: list[str]) -> int:
+def drain(host: Host, *, containers: Sequence[str] = (), yes: bool = False, json: bool = False) -> int:
     """Begin the maintenance, and return when consumers have had DRAIN_SECONDS to notice it."""
-    containers = _containers("drain", arguments, (confirm.YES, JSON))
     store.require_root(host, "drain")
     node = draining.look(host)
     services = draining.services_of(node, containers) if containers else sorted(node.services)
     targets = services if containers else [""]
     last = draining.last_instances(node, services)
     if last:
-        confirm.by(arguments)(
-            f"No other healthy instance is known, so these names leave DNS: {shorten(' '.join(last))}"
-        )
+        names = shorten(" ".join(last))
+        confirm(f"No other healthy instance is known, so these names leave DNS: {names}", assume_yes=yes)
     present = {each.service: each for each in maintenance.read(host, node.place)}
     for ident in targets:
         if ident not in present:
@@ -46,7 +43,7 @@ def drain(host: Host, arguments: list[str]) -> int:
     server = _prepare_server(node) if not containers and node.itself.pick("Config", "Server") else None
     time.sleep(max(end - time.monotonic(), 0.0))
     foreign = [each for ident, each in present.items() if ident in targets and not each.is_ours]
-    if JSON in arguments:
+    if json:
         result = {"host": not containers, "services": services, "last_instances": last, "waited_seconds": seconds}
         say_json({"version": 1, **result, "server": server, "maintenance": _as_json(node)})
         return 0
@@ -56,9 +53,8 @@ def drain(host: Host, arguments: list[str]) -> int:
     return 0
 
 
-def undrain(host: Host, arguments: list[str]) -> int:
+def undrain(host: Host, *, containers: Sequence[str] = (), json: bool = False) -> int:
     """End our maintenance of these containers, or else all of it, and return when the catalogue shows that."""
-    containers = _containers("undrain", arguments, (JSON,))
     store.require_root(host, "undrain")
     node = draining.look(host)
     chosen = draining.services_of(node, containers) if containers else None
@@ -68,7 +64,7 @@ def undrain(host: Host, arguments: list[str]) -> int:
         maintenance.switch(host, node.place, each.service, is_on=False)
     if ours:
         draining.wait_for_catalogue(node, [each.service for each in ours], is_on=False)
-    if JSON in arguments:
+    if json:
         services = [each.service for each in ours if each.service]
         say_json({"version": 1, "host": len(services) < len(ours), "services": services, "maintenance": _as_json(node)})
         return 0
@@ -77,12 +73,6 @@ def undrain(host: Host, arguments: list[str]) -> int:
     if any(each.is_ours and not each.service and each not in ours for each in found):
         say(f"The whole host is still drained: {PROGRAM} undrain")
     return 0
-
-
-def _containers(command: str, arguments: list[str], options: tuple[str, ...]) -> list[str]:
-    if wrong := [each for each in arguments if each.startswith("-") and each not in options]:
-        raise Failure(f'{command}: unknown option "{wrong[0]}"; see {PROGRAM} {command} --help', USAGE)
-    return [each for each in arguments if each not in options]
 
 
 def _as_json(node: Node) -> list[dict[str, Any]]:
@@ -108,9 +98,7 @@ def _prepare_server(node: Node) -> dict[str, Any]:
     was_leader = leads()
     if was_leader and others and can_hand_over:
         turn.hand_over(host, node.itself, api.read_token(host, MANAGEMENT) or None)
-        end = time.monotonic() + HAND_OVER_SECONDS
-        while leads() and time.monotonic() < end:
-            time.sleep(draining.PAUSE)
+        wait_until(lambda: not leads(), HAND_OVER_SECONDS, draining.PAUSE)
     return {
         "was_leader": was_leader,
         "is_leader": leads(),

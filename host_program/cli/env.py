@@ -13,15 +13,14 @@ RPC_PORT = 8400
 CONTAINER_FILE = "/etc/consul-docker-host/container.env"
 
 
-def main(host: Host, arguments: list[str]) -> int:
+def main(host: Host, *, docker: bool = False, compose: bool = False, nomad: bool = False) -> int:
     """Print the variables in the form that the option selects."""
     address = host.built_in.address
-    option = arguments[0] if arguments else ""
-    if option == "--docker":
+    if docker:
         say(f"--dns {address} --env-file {CONTAINER_FILE}")
-    elif option == "--compose":
+    elif compose:
         say("dns:", f"  - {address}", "env_file:", f"  - {CONTAINER_FILE}")
-    elif option == "--nomad":
+    elif nomad:
         say("dns {", f'  servers = ["{address}"]', "}")
     elif obstacle := read_text(host.path(ELSEWHERE), 1000).strip():
         say(f"# CONSUL_HTTP_ADDR is not set: {obstacle}")

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import getpass
 import sys
+from collections.abc import Sequence
 
 from host_program.cli.check import as_text
-from host_program.cluster import activate, create, enrol, join_token, manage, peers, preconditions, renewal, store
+from host_program.cli.commands import USAGE
+from host_program.cluster import activate, create, enrol, join_token, peers, preconditions, renewal, store
 from host_program.cluster.join_token import PREFIX, SIZE_LIMIT, JoinToken
 from host_program.health.checks import Line, walk
 from host_program.health.finding import OK, WARN
@@ -14,9 +16,8 @@ from host_program.health.probes import gather
 from host_program.settings import Host, membership
 from host_program.settings.values import shown
 from host_program.system.output import PROGRAM, Failure, say, shorten
-from host_program.system.process import run
+from host_program.system.process import run, wait_until
 
-USAGE = 3
 CHECK_SECONDS = 90
 COMMAND_SECONDS = 120
 # The items of `check` that have warnings for a moment after Consul's start.
@@ -26,9 +27,8 @@ SETTLE_SECONDS = 20
 UNRELATED = {"upstreams", "environment", "docker", "application", "units"}
 
 
-def init(host: Host, arguments: list[str]) -> int:
+def init(host: Host) -> int:
     """Start a cluster, or complete what an earlier run has begun."""
-    del arguments
     with store.exclusive(host, "init") as found:
         if found.member and not found.member.is_server:
             raise Failure(f"this host is a client of a cluster, and is unchanged; to leave first: {PROGRAM} leave")
@@ -44,9 +44,9 @@ def init(host: Host, arguments: list[str]) -> int:
     return 0
 
 
-def join(host: Host, arguments: list[str], *, rereads: bool = False) -> int:
+def join(host: Host, *, sources: Sequence[str] = (), rereads: bool = False) -> int:
     """Join the token's cluster, or complete what an earlier run has begun; with ``rereads``, a member reads a token."""
-    source = _source(arguments)
+    source = _source(sources)
     store.require_root(host, "join")
     is_set = bool(host.values["JOIN_TOKEN_FILE"] or host.values["JOIN_TOKEN_COMMAND"])
     # A member needs no token, and a secret store may have forgotten it.
@@ -59,7 +59,7 @@ def join(host: Host, arguments: list[str], *, rereads: bool = False) -> int:
             preconditions.require_running(found)
             renewal.follow(found, token)
         member = enrol.enrol(found, token) if token and not found.member else _resume(found)
-        manage.wait_until(lambda: peers.addresses(member), CHECK_SECONDS)
+        wait_until(lambda: peers.addresses(member), CHECK_SECONDS)
         if peers.refresh(member):
             activate.reload_consul(member)
     report(member)
@@ -72,12 +72,12 @@ def _resume(host: Host) -> Host:
     return host
 
 
-def _source(arguments: list[str]) -> str:
+def _source(arguments: Sequence[str]) -> str:
     source = "".join(arguments[:1])
     if any(PREFIX in each for each in arguments):
         reason = "every user can read a command's arguments, so the token is not taken from there"
         raise Failure(f"{reason}; run {PROGRAM} join - and paste it", USAGE)
-    if len(arguments) > 1 or (source.startswith("-") and source != "-"):
+    if len(arguments) > 1:
         raise Failure(f"join takes - or a file with the token; see {PROGRAM} join --help", USAGE)
     return source
 
@@ -133,8 +133,8 @@ def report(host: Host) -> None:
     def is_settled() -> bool:
         return SETTLING.isdisjoint(line.item for line in open_lines)
 
-    if manage.wait_until(lambda: not look() or works(), CHECK_SECONDS) and not is_settled():
-        manage.wait_until(lambda: not look() or is_settled(), SETTLE_SECONDS)
+    if wait_until(lambda: not look() or works(), CHECK_SECONDS) and not is_settled():
+        wait_until(lambda: not look() or is_settled(), SETTLE_SECONDS)
     say(*as_text((*notes, *open_lines)))
     role = f"a {host.values['ROLE']} of the cluster in {host.values['DATACENTER']}"
     if not works():

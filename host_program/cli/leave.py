@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from host_program.cli import confirm
+from functools import partial
+
+from host_program.cli.confirm import confirm
 from host_program.cluster import retirement, store
 from host_program.settings import Host
 
 
-def main(host: Host, arguments: list[str]) -> int:
+def main(host: Host, *, yes: bool = False) -> int:
     """Take this host out of its cluster for good."""
     with store.exclusive(host, "leave") as found:
-        retirement.retire(found, confirm.by(arguments))
+        retirement.retire(found, partial(confirm, assume_yes=yes))
     return 0

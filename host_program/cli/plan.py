@@ -17,16 +17,16 @@ from host_program.system.output import shorten
 from host_program.system.systemd import DNSMASQ
 
 
-def main(host: Host, arguments: list[str]) -> int:
+def main(host: Host, *, json: bool = False, brief: bool = False) -> int:
     """Print the plan as text, as JSON, or in a few lines for a package manager's output."""
     facts = survey.look(host)
     plan = adoption.make(facts)
-    if arguments == ["--brief"]:
+    if brief:
         output.say(*as_brief(plan))
         return 0
     is_root = bool(host.root) or os.geteuid() == 0
     changes = list(Reconciliation(host, is_dry=True).changes()) if is_root else None
-    if arguments:
+    if json:
         output.say_json(as_json(facts, plan, changes))
     else:
         output.say(*as_text(plan, changes))

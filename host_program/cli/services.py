@@ -11,38 +11,32 @@ from host_program.settings import Host
 from host_program.system.http import with_port
 from host_program.system.output import PROGRAM, Failure, say_large_json, say_table, shorten
 
-ALL, JSON = "--all", "--json"
 HEADINGS = ("SERVICE", "HOST", "ADDRESS", "HEALTH", "ID", "FAILING CHECK")
 
 
-def main(host: Host, arguments: list[str]) -> int:
+def main(host: Host, *, all: bool = False, json: bool = False, name: str = "") -> int:  # noqa: A002
     """Print the services; change nothing."""
-    names = [each for each in arguments if each not in {ALL, JSON}]
-    wrong = [each for each in names if each.startswith("-") or not each] or names[int(ALL in arguments) :]
-    if wrong:
-        takes = f"{JSON}, and {ALL} with at most one name"
-        raise Failure(f'services takes {takes}, not "{wrong[0]}"; see {PROGRAM} services --help', USAGE)
+    if name and not all:
+        raise Failure(f"services takes a name only with --all; see {PROGRAM} services --help", USAGE)
     try:
-        return _show(host, arguments, names)
+        if all:
+            return _show_instances(host, name, is_json=json)
+        from host_program.containers.registrar import services  # noqa: PLC0415 - importing it takes time
+
+        return services.main(host, is_json=json)
     except Failure as failure:
-        lacking = missing.consul(host) or (None if ALL in arguments else missing.engine())
+        lacking = missing.consul(host) or (None if all else missing.engine())
         raise (Failure(str(lacking)) if lacking else failure) from None
 
 
-def _show(host: Host, arguments: list[str], names: list[str]) -> int:
-    if ALL not in arguments:
-        from host_program.containers.registrar import services  # noqa: PLC0415 - importing it takes time
-
-        return services.main(host, arguments)
-    instances = _read(
-        host, names[0].removesuffix(".").removesuffix(f".service.{host.built_in.domain}") if names else ""
-    )
-    if JSON in arguments:
+def _show_instances(host: Host, name: str, *, is_json: bool) -> int:
+    instances = _read(host, name.removesuffix(".").removesuffix(f".service.{host.built_in.domain}"))
+    if is_json:
         say_large_json({"version": 1, "instances": [_as_json(each) for each in instances]})
     else:
         say_table([HEADINGS, *map(_row, instances)])
-    if names and not instances:
-        raise Failure(f'there is no service "{shorten(names[0])}"; {PROGRAM} services {ALL} lists all')
+    if name and not instances:
+        raise Failure(f'there is no service "{shorten(name)}"; {PROGRAM} services --all lists all')
     return 0
 
 

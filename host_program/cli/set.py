@@ -10,6 +10,7 @@ from collections.abc import Callable
 
 from host_program import settings, state
 from host_program.applications import project
+from host_program.cli.commands import USAGE
 from host_program.consul import admission, secret_files
 from host_program.consul.config import agent_config
 from host_program.consul.config.agent_config import without_secrets
@@ -22,28 +23,22 @@ from host_program.system.chroot import is_chroot
 from host_program.system.files import locked, read_bytes, replace_file
 from host_program.system.output import PROGRAM, Failure, warn
 
-USAGE = 3
-NO_APPLY = "--no-apply"
 OF_ADMISSION = ("ROLE", "RETRY_JOIN", "GOSSIP_KEY_FILE", admission.KEY)
 # The new value of each key; None removes the key.
 Changes = dict[str, "str | None"]
 
 
-def set_keys(host: Host, arguments: list[str]) -> int:
+def set_keys(host: Host, *, words: list[str], no_apply: bool = False) -> int:
     """Run `set KEY=VALUE...`."""
-    return _run(host, arguments, "set", _assignment)
+    return _run(host, words, "set", _assignment, applies=not no_apply)
 
 
-def unset_keys(host: Host, arguments: list[str]) -> int:
+def unset_keys(host: Host, *, words: list[str], no_apply: bool = False) -> int:
     """Run `unset KEY...`."""
-    return _run(host, arguments, "unset", _removal)
+    return _run(host, words, "unset", _removal, applies=not no_apply)
 
 
-def _run(host: Host, arguments: list[str], command: str, parse: Callable[[Host, str], Changes]) -> int:
-    words = [word for word in arguments if word != NO_APPLY]
-    if not words or any(word.startswith("-") for word in words):
-        takes = "KEY=VALUE" if command == "set" else "KEY"
-        raise Failure(f"{command} takes {takes}... and {NO_APPLY}; see {PROGRAM} {command} --help", USAGE)
+def _run(host: Host, words: list[str], command: str, parse: Callable[[Host, str], Changes], *, applies: bool) -> int:
     changes: Changes = {}
     mistakes = []
     for word in words:
@@ -58,10 +53,10 @@ def _run(host: Host, arguments: list[str], command: str, parse: Callable[[Host, 
         raise Failure(f"{command} needs root")
     with contextlib.nullcontext() if is_chroot(host.root) else locked(host.path(state.SETTINGS_LOCK)):
         try:
-            _write(host, changes, checks_files=NO_APPLY not in arguments)
+            _write(host, changes, checks_files=applies)
         except ValueError as error:
             raise Failure(f"{FILE} {error}") from None
-    if NO_APPLY not in arguments:
+    if applies:
         program = host.path(f"{LIBRARY}/apply")
         os.execv(program, [program])  # noqa: S606 - our own script
     return 0

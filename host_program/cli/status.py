@@ -21,7 +21,7 @@ from host_program.settings import FILE, Host
 from host_program.system import dns_client, output, systemd
 from host_program.system.process import run
 from host_program.system.systemd import Unit
-from host_program.system.threads import Future
+from host_program.system.threads import start_thread
 
 MISSING = "not available"
 MEMBERS_SHOWN = 10
@@ -32,22 +32,21 @@ SHOWN, SHOWN_WITH_FAULT = ("servers", "certificates", "backup"), ("disk", "consu
 Rows = Iterator[tuple[str, str]]
 
 
-def main(host: Host, arguments: list[str]) -> int:
+def main(host: Host) -> int:
     """Print the status; return the exit code."""
-    del arguments
-    itself = Future(lambda: agent_api.ask(host, "agent/self"))
+    itself = start_thread(lambda: agent_api.ask(host, "agent/self"))
     parts = [
-        Future(lambda: list(node(host, itself.get()))),
-        Future(lambda: list(cluster_health(host))),
-        Future(lambda: list(api(host, itself.get()))),
-        Future(lambda: list(services(host, itself.get()))),
-        Future(lambda: [("application", each) for each in selection.describe_withheld(host)]),
-        Future(lambda: list(address(host))),
-        Future(lambda: list(cache(host))),
-        Future(lambda: list(resolver(host))),
-        Future(lambda: list(shown_units(host))),
+        start_thread(lambda: list(node(host, itself.result()))),
+        start_thread(lambda: list(cluster_health(host))),
+        start_thread(lambda: list(api(host, itself.result()))),
+        start_thread(lambda: list(services(host, itself.result()))),
+        start_thread(lambda: [("application", each) for each in selection.describe_withheld(host)]),
+        start_thread(lambda: list(address(host))),
+        start_thread(lambda: list(cache(host))),
+        start_thread(lambda: list(resolver(host))),
+        start_thread(lambda: list(shown_units(host))),
     ]
-    rows = [row for part in parts for row in part.get()]
+    rows = [row for part in parts for row in part.result()]
     if host.problems:
         rows.append(("settings", f"{len(host.problems)} wrong in {FILE}; see consul-docker-host check"))
     output.say(f"consul-docker-host {host.built_in.version}", *(f"{name:12} {text}" for name, text in rows))

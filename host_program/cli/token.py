@@ -4,54 +4,34 @@ from __future__ import annotations
 
 import re
 
+from host_program.cli.commands import USAGE
 from host_program.cluster import invitations, join_token, preconditions, store
 from host_program.cluster.invitations import Issued
 from host_program.cluster.reach import shown_time
 from host_program.settings import Host
 from host_program.settings.values import shown
-from host_program.system.output import PROGRAM, Failure, say
+from host_program.system.output import Failure, say
 
-USAGE = 3
-FLAGS, VALUED = ("--server", "--list"), ("--ttl", "--revoke")
 UNITS = {"s": 1, "m": 60, "h": 3600, "d": 86400}
 # Consul accepts no shorter time, and the CA does not last longer.
 SHORTEST, LONGEST = 60, 7300 * 86400
 
 
-def main(host: Host, arguments: list[str]) -> int:
+def main(host: Host, *, server: bool = False, ttl: str = "", list: bool = False, revoke: str = "") -> int:  # noqa: A002
     """Run the command; a new token is the only output."""
-    options = parse(arguments)
-    seconds = duration(options.get("--ttl", "24h"))
+    if sum(map(bool, (list, revoke, server or ttl))) > 1:
+        raise Failure("--list and --revoke go with no other option", USAGE)
+    seconds = duration(ttl or "24h")
     store.require_root(host, "token")
     preconditions.require_server(host)
-    if "--list" in options:
+    if list:
         say(f"{'ID':10}{'ROLE':8}{'CREATED':25}EXPIRES", *map(_line, invitations.valid(host)))
-    elif "--revoke" in options:
-        revoked = invitations.revoke(host, options["--revoke"])
+    elif revoke:
+        revoked = invitations.revoke(host, revoke)
         say(f"The {revoked.role} token {revoked.id} is revoked. Hosts that have joined with it stay.")
     else:
-        say(join_token.encode(invitations.issue(host, "server" if "--server" in options else "client", seconds)))
+        say(join_token.encode(invitations.issue(host, "server" if server else "client", seconds)))
     return 0
-
-
-def parse(arguments: list[str]) -> dict[str, str]:
-    """Return the options with their values; a mistake raises Failure."""
-    options: dict[str, str] = {}
-    rest = iter(arguments)
-    for argument in rest:
-        name, equals, value = argument.partition("=")
-        if name in options:
-            raise Failure(f"{name} is given twice", USAGE)
-        if name in FLAGS and equals:
-            raise Failure(f"{name} takes no value", USAGE)
-        if name not in VALUED + FLAGS:
-            raise Failure(f"token does not take {shown(name, 'that argument')}; see {PROGRAM} token --help", USAGE)
-        options[name] = value if equals or name in FLAGS else next(rest, "")
-        if name in VALUED and not options[name]:
-            raise Failure(f"{name} needs a value; see {PROGRAM} token --help", USAGE)
-    if len(options) > 1 and not {"--server", "--ttl"}.issuperset(options):
-        raise Failure("--list and --revoke go with no other option", USAGE)
-    return options
 
 
 def duration(text: str) -> int:

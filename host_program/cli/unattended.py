@@ -19,7 +19,7 @@ def main(host: Host, arguments: list[str]) -> int:
     pause, last = FIRST_PAUSE, ""
     while host.awaits_join or (last and _is_shut_out(host)):
         try:
-            return join.join(host, [], rereads=True)
+            return join.join(host, rereads=True)
         except Failure as failure:
             # Times and the IDs of requests differ in each attempt.
             reason = re.sub(r"\S*[0-9]\S*", "", str(failure))

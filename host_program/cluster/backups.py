@@ -10,7 +10,7 @@ import time
 from collections.abc import Iterable
 
 from host_program import settings
-from host_program.cluster import archive, local, manage, snapshot, store
+from host_program.cluster import archive, local, snapshot, store
 from host_program.consul import quorum, secret_files
 from host_program.consul.api import ALIVE
 from host_program.consul.config import effective
@@ -19,7 +19,7 @@ from host_program.settings import Host, membership
 from host_program.system.files import read_bytes, sync
 from host_program.system.http import with_port
 from host_program.system.output import PROGRAM, Failure, say, warn
-from host_program.system.process import pass_through
+from host_program.system.process import pass_through, wait_until
 
 STAMP = "%Y%m%dT%H%M%SZ"
 # The timer's interval.
@@ -41,7 +41,7 @@ def main(host: Host, arguments: list[str]) -> int:
         raise Failure(str(problems[0]))
     if not host.values["BACKUP_DIR"] or not snapshot.is_server(host) or local.is_forming(host):
         return 0
-    if not manage.wait_until(lambda: snapshot.has_leader(host), LEADER_SECONDS):
+    if not wait_until(lambda: snapshot.has_leader(host), LEADER_SECONDS):
         raise Failure(f"no backup is made, because the cluster has no leader; see {PROGRAM} check")
     directory = host.path(host.values["BACKUP_DIR"])
     with store.exclusive(host, "backup") as current:

@@ -10,6 +10,7 @@ from host_program.consul.rendering import member as member_settings
 from host_program.settings import Host, membership
 from host_program.settings.membership import Member
 from host_program.system.output import PROGRAM, Failure
+from host_program.system.process import wait_until
 
 LEADER_SECONDS = 60
 # The description of the token that `acl/bootstrap` gives to its caller.
@@ -40,7 +41,7 @@ def create(host: Host) -> Host:
 
 def wait_for_leader(host: Host) -> None:
     """Wait until this server's cluster has a leader that accepts the management token."""
-    if not manage.wait_until(lambda: manage.ask(host, "acl/token/self").is_ok, LEADER_SECONDS):
+    if not wait_until(lambda: manage.ask(host, "acl/token/self").is_ok, LEADER_SECONDS):
         raise Failure(f"the cluster has no leader that accepts this server's token; see {PROGRAM} check")
 
 
@@ -54,7 +55,7 @@ def complete(host: Host) -> Host:
         raise Failure(f"another program has taken a management token; stop it, run {PROGRAM} leave, and start again")
     acl.create_tokens(host)
     # The clients' CA is stored by now, unless this fails.
-    if not manage.wait_until(lambda: manage.ask(host, "connect/ca/roots").pick("Roots"), LEADER_SECONDS):
+    if not wait_until(lambda: manage.ask(host, "connect/ca/roots").pick("Roots"), LEADER_SECONDS):
         raise Failure(f"Consul has not set up the CA for clients; see journalctl -u {host.built_in.consul_unit}")
     config = effective.read(host)
     if config.get("services") or config.get("checks"):

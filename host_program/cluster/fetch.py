@@ -12,7 +12,7 @@ import time
 from collections.abc import Iterator
 from typing import Any
 
-from host_program.cluster import acl, manage, reach
+from host_program.cluster import acl, reach
 from host_program.cluster.join_token import JoinToken
 from host_program.consul import admin_agent, advertise, api
 from host_program.consul.api import ALIVE
@@ -23,6 +23,7 @@ from host_program.system import certificates
 from host_program.system.files import read_text, write_private
 from host_program.system.http import with_port
 from host_program.system.output import PROGRAM, Failure, shorten
+from host_program.system.process import wait_until
 
 # The policy of a client's join token may register nodes of this name alone.
 NODE_PREFIX = f"{PROGRAM}-join-"
@@ -57,7 +58,7 @@ def fetched(host: Host, token: JoinToken) -> Iterator[dict[str, str]]:
             process.terminate()
             yield files
             # A second signal would end it before it has left.
-            manage.wait_until(lambda: process.poll() is not None, 10)
+            wait_until(lambda: process.poll() is not None, 10)
 
 
 def _reachable(host: Host, token: JoinToken) -> tuple[list[str], str]:
@@ -108,7 +109,7 @@ def _wait(host: Host, token: JoinToken, directory: str, process: Any) -> None:
         text = read_text(log)
         return NO_SUCH_TOKEN in text or ROTATED.search(text) is not None or process.poll() is not None
 
-    manage.wait_until(lambda: is_connected() or is_refused(), SECONDS)
+    wait_until(lambda: is_connected() or is_refused(), SECONDS)
     if is_connected():
         return
     lines = read_text(log).splitlines()

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import time
-from collections.abc import Callable
 from typing import Any
 
 from host_program.consul import api
@@ -11,9 +9,6 @@ from host_program.consul.client import SECONDS as SECONDS  # noqa: PLC0414 - exp
 from host_program.consul.client import Client
 from host_program.consul.credentials import MANAGEMENT
 from host_program.settings import Host
-from host_program.system.process import timeout_factor
-
-PAUSE = 0.2
 
 
 def token(host: Host) -> str:
@@ -29,13 +24,3 @@ def ask(host: Host, path: str) -> api.Answer:
 def call(host: Host, method: str, path: str, document: object = None, *, by: str = "", seconds: float = SECONDS) -> Any:
     """Send a document, and return the answer's JSON; ``by`` is another token than this server's."""
     return Client(host, token=by or token(host), seconds=seconds).call(method, path, document)
-
-
-def wait_until(is_done: Callable[[], object], seconds: float) -> bool:
-    """Call a function until it returns a true value, and return whether it did so in time."""
-    end = time.monotonic() + seconds * timeout_factor()
-    while not is_done():
-        if time.monotonic() >= end:
-            return False
-        time.sleep(PAUSE)
-    return True

@@ -5,7 +5,6 @@ from __future__ import annotations
 import re
 
 from host_program import state
-from host_program.cluster import manage
 from host_program.consul import admin_agent, advertise, missing, releases, version
 from host_program.consul.config import effective
 from host_program.consul.config.effective import Effective
@@ -16,7 +15,7 @@ from host_program.settings import FILE, SET, UNSET, Host, membership
 from host_program.settings.membership import Member
 from host_program.system import docker, systemd
 from host_program.system.output import PROGRAM, Failure, shorten
-from host_program.system.process import have, run
+from host_program.system.process import have, run, wait_until
 
 IMAGE_SECONDS = 120
 # The keys of Consul that the membership decides.
@@ -77,7 +76,7 @@ def _require_true_tag(host: Host) -> None:
 def _wait_for_image(host: Host) -> None:
     """Wait until the agent's unit has pulled Consul's image; `docker run` would pull it without its digest."""
     image = docker.local_image(host.values["CONSUL_IMAGE"])
-    if not manage.wait_until(lambda: docker.has_image(image, seconds=5), IMAGE_SECONDS):
+    if not wait_until(lambda: docker.has_image(image, seconds=5), IMAGE_SECONDS):
         raise Failure(f"Docker does not have {image} yet; see journalctl -u {host.built_in.consul_unit}")
 
 

@@ -12,7 +12,7 @@ from host_program.cluster.join_token import JoinToken
 from host_program.settings import SET
 from host_program.system.output import Failure, shorten
 from host_program.system.process import timeout_factor
-from host_program.system.threads import Future
+from host_program.system.threads import start_thread
 
 SECONDS = 3.0
 # The first byte of a connection to a server's RPC port by a client that has no certificate yet.
@@ -37,8 +37,8 @@ def probe_all(token: JoinToken, servers: list[str]) -> list[Probe]:
     """Return what each server answers, asking all at once."""
     end = time.monotonic() + EARLY_SECONDS
     while True:
-        futures = [Future(partial(_probe, token, server)) for server in servers]
-        probes = [future.get() for future in futures]
+        futures = [start_thread(partial(_probe, token, server)) for server in servers]
+        probes = [future.result() for future in futures]
         if all(each.code != TOO_EARLY for each in probes) or any(each.source for each in probes):
             return probes
         if time.monotonic() >= end:

@@ -11,7 +11,7 @@ import shutil
 from collections.abc import Callable
 from urllib.parse import quote
 
-from host_program.cluster import activate, local, manage, peers, preconditions, snapshot
+from host_program.cluster import activate, local, peers, preconditions, snapshot
 from host_program.consul import quorum
 from host_program.consul.client import Client
 from host_program.consul.config import effective
@@ -19,6 +19,7 @@ from host_program.consul.outage import other_servers
 from host_program.settings import Host
 from host_program.system.files import write_private
 from host_program.system.output import PROGRAM, Failure, say, shorten
+from host_program.system.process import wait_until
 
 LEADER_SECONDS = 120
 
@@ -51,7 +52,7 @@ def recover(host: Host, confirm: Callable[[str], None]) -> None:
         write_private(path, json.dumps(voters).encode(), group=-1, mode=0o644, is_synced=True)
     finally:
         local.consul(host, "start")
-    if not manage.wait_until(lambda: snapshot.has_leader(host), LEADER_SECONDS):
+    if not wait_until(lambda: snapshot.has_leader(host), LEADER_SECONDS):
         raise Failure(f"this server has not become the leader; see journalctl -u {host.built_in.consul_unit}")
     if host.member and peers.refresh(host):
         activate.reload_consul(host)

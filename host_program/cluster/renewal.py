@@ -7,7 +7,7 @@ import os
 from collections.abc import Callable, Mapping
 from urllib.parse import quote
 
-from host_program.cluster import acl, activate, fetch, manage, peers, store
+from host_program.cluster import acl, activate, fetch, peers, store
 from host_program.cluster.join_token import JoinToken
 from host_program.consul import api
 from host_program.consul.config import effective
@@ -16,6 +16,7 @@ from host_program.consul.stored import data, keyring, registrations
 from host_program.settings import UNSET, Host, membership
 from host_program.system.files import read_text
 from host_program.system.output import PROGRAM, Failure, say, shorten
+from host_program.system.process import wait_until
 
 SECONDS = 60
 
@@ -113,5 +114,5 @@ def _announce(host: Host, secrets_id: str) -> bool:
 
 
 def _wait_for(is_done: Callable[[], bool]) -> None:
-    if not manage.wait_until(is_done, SECONDS):
+    if not wait_until(is_done, SECONDS):
         raise Failure(f"the new secrets are stored, but not in use yet; see {PROGRAM} check, and repeat this command")

@@ -33,8 +33,9 @@ from host_program.settings import SET, Host, membership
 from host_program.settings.membership import Member
 from host_program.system.files import write_private
 from host_program.system.output import PROGRAM, Failure, say, shorten, warn
+from host_program.system.process import wait_until
 from host_program.system.public_key import public_key
-from host_program.system.threads import Future
+from host_program.system.threads import start_thread
 
 LEADER_SECONDS = 60
 CLIENT_SECONDS = 30
@@ -92,8 +93,8 @@ def _require_gone(host: Host, backup: Backup) -> None:
             f"the cluster has the domain {saved.domain} and the ports {saved.ports}, but this package was built with"
             f" {built_in.domain} and {built_in.cluster_ports}; install the package that the servers had"
         )
-    probes = {name: Future(partial(quorum.is_listening, address)) for name, address in saved.servers.items()}
-    if running := [f"{name} at {saved.servers[name]}" for name, probe in probes.items() if probe.get()]:
+    probes = {name: start_thread(partial(quorum.is_listening, address)) for name, address in saved.servers.items()}
+    if running := [f"{name} at {saved.servers[name]}" for name, probe in probes.items() if probe.result()]:
         raise Failure(
             f"a server of the backup still answers ({shorten(', '.join(running))}), and {UNCHANGED}; restore there, or"
             f" first run there: {PROGRAM} leave"
@@ -171,7 +172,7 @@ def _rebuild(host: Host, backup: Backup) -> None:
 
 
 def _wait_for_leader(host: Host) -> None:
-    if not manage.wait_until(lambda: snapshot.has_leader(host), LEADER_SECONDS):
+    if not wait_until(lambda: snapshot.has_leader(host), LEADER_SECONDS):
         raise Failure(f"Consul has not become the leader; see {PROGRAM} check, and then restore again")
 
 
@@ -191,7 +192,7 @@ def _create_token(host: Host) -> None:
             if first != own.token:
                 wanted = {"SecretID": own.token, "Policies": [{"Name": "global-management"}]}
                 agent._replace(token=first).call("PUT", "acl/token", wanted)
-    if not manage.wait_until(is_accepted, LEADER_SECONDS):
+    if not wait_until(is_accepted, LEADER_SECONDS):
         raise Failure(f"Consul does not accept the management token; run {PROGRAM} leave, and restore again")
 
 
@@ -230,7 +231,7 @@ def _is_half_restored(host: Host, backup: Backup) -> bool:
 def _keep_secrets(host: Host, backup: Backup) -> None:
     """Let the members' present secrets work with the restored data, and no others: it may be from before a rotation."""
     saved = _saved(backup, membership.MANAGEMENT_TOKEN)
-    manage.wait_until(lambda: _manages(host, saved), LEADER_SECONDS)
+    wait_until(lambda: _manages(host, saved), LEADER_SECONDS)
     acl.create_management(host, manage.token(host), by=saved)
     acl.create_tokens(host)
     if _saved(backup, membership.GOSSIP_KEY) != store.read(host, membership.GOSSIP_KEY).strip():
@@ -247,7 +248,7 @@ def _report(host: Host, backup: Backup) -> None:
         alive = {each["Name"] for each in agent.read("agent/members").value or () if each["Status"] == ALIVE}
         return sorted(backup.manifest.clients.keys() - alive)
 
-    manage.wait_until(lambda: not missing(), CLIENT_SECONDS)
+    wait_until(lambda: not missing(), CLIENT_SECONDS)
     address = agent.read("agent/self").text("Member", "Addr")
     add = f"{PROGRAM} token --server" if host.member else f"ROLE=server and RETRY_JOIN={address}"
     say(f"This host is the only server, with the data of {backup.manifest.created}. Add others with {add}.")

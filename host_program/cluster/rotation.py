@@ -18,6 +18,7 @@ from host_program.consul.api import ALIVE
 from host_program.consul.rendering import member
 from host_program.settings import Host, membership
 from host_program.system.output import PROGRAM, Failure, say, shorten
+from host_program.system.process import wait_until
 
 # Gossip takes about ten seconds to notice that a member is gone.
 NOTICE_SECONDS = 30
@@ -149,7 +150,7 @@ def _require_cut_off(host: Host, expel: Collection[str], expelled: Collection[st
 
     if running():
         say(f"Waiting until the cluster has lost {_names(running())}.")
-        if not manage.wait_until(lambda: not running(), NOTICE_SECONDS):
+        if not wait_until(lambda: not running(), NOTICE_SECONDS):
             raise Failure(f"{_names(running())} would receive the new gossip key, and {UNCHANGED}; {CUT_OFF}")
     return names
 
@@ -180,7 +181,7 @@ def _require_no_stranger(host: Host) -> None:
 
     if not are_all_listed():
         say("Waiting until an agent that has left no longer takes part in gossip.")
-        if not manage.wait_until(are_all_listed, NOTICE_SECONDS):
+        if not wait_until(are_all_listed, NOTICE_SECONDS):
             raise Failure(
                 f"an agent that was removed by force-leave still runs and would receive the new gossip key, so"
                 f" {UNCHANGED}; {CUT_OFF}"

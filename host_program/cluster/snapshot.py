@@ -18,6 +18,7 @@ from host_program.consul.config import effective
 from host_program.settings import SET, Host
 from host_program.system import http
 from host_program.system.output import PROGRAM, Failure, shorten
+from host_program.system.process import wait_until
 
 # For each part of an answer. Consul is silent while it writes or loads all its data.
 SECONDS = 600.0
@@ -88,7 +89,7 @@ def _catch_up(agent: Client) -> bool:
         raft = agent.read("agent/self").pick("Stats", "raft") or {}
         return int(raft.get("applied_index", 0)) >= index and raft.get("fsm_pending") == "0"
 
-    return manage.wait_until(has_applied, CATCH_UP_SECONDS)
+    return wait_until(has_applied, CATCH_UP_SECONDS)
 
 
 def upload(agent: Client, file: IO[bytes], size: int) -> None:

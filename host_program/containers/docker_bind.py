@@ -29,12 +29,12 @@ net.ipv4.ip_nonlocal_bind = 1
 _IS_NONLOCAL = re.compile(r"^[ \t]*-?net[./]ipv4[./]ip_nonlocal_bind[ \t]*=[ \t]*1[ \t]*$", re.MULTILINE)
 
 
-def main(host: Host, arguments: list[str]) -> int:
+def main(host: Host, *, action: str) -> int:
     """Run on, off or status."""
-    if arguments == ["status"]:
+    if action == "status":
         say(f"docker-bind: {f'on, at {bound}' if (bound := address(host)) else 'off'}")
     else:
-        say(f"docker-bind: {_turn_on(host) if arguments == ['on'] else _turn_off(host)}")
+        say(f"docker-bind: {_turn_on(host) if action == 'on' else _turn_off(host)}")
     return 0
 
 

@@ -45,9 +45,8 @@ COMMAND_LINES = (
 )
 
 
-def main(host: Host, arguments: list[str]) -> int:
+def main(host: Host, *, action: str) -> int:
     """Run on, off or status; "new" is for installers, and "remove" turns it off when the package is removed."""
-    action = arguments[0]
     if action == "new":
         _drop_conflicting_log_limit(host)
         return 0 if _serve_new_docker(host) else 1

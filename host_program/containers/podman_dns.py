@@ -28,9 +28,8 @@ dns_servers = ["{address}"]
 """
 
 
-def main(host: Host, arguments: list[str]) -> int:
+def main(host: Host, *, action: str) -> int:
     """Run on, off or status; "remove" turns it off when the package, and with it the address, is removed."""
-    action = arguments[0]
     if action == "on":
         say(f"podman-dns: {turn_on(host)}")
     elif action == "status":

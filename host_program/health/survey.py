@@ -21,7 +21,7 @@ from host_program.system import dns_client, process_table, systemd
 from host_program.system.process import have
 from host_program.system.process_table import Process
 from host_program.system.systemd import DNSMASQ, DOCKER, REGISTRATOR, SNAP_DOCKER, Unit
-from host_program.system.threads import Future
+from host_program.system.threads import start_thread
 
 SECONDS = 0.7
 FIREWALLS = ("ufw.service", "firewalld.service", "nftables.service", "netfilter-persistent.service")
@@ -71,31 +71,33 @@ class Facts(NamedTuple):
 
 def look(host: Host) -> Facts:
     """Find out everything, in parallel."""
-    units_future = Future(lambda: systemd.show(host.built_in.consul_unit, DNSMASQ, REGISTRATOR, *FIREWALLS, *ENGINES))
-    listeners_future = Future(lambda: ports.on_port_53(host))
-    network_future = Future(lambda: network.look(host))
-    resolver_future = Future(lambda: dns_plan.observe_resolver(host))
-    upstreams_future = Future(lambda: _upstreams(host, network_future.get()))
-    guard_future = Future(lambda: firewall_plan.make(host))
+    units_future = start_thread(
+        lambda: systemd.show(host.built_in.consul_unit, DNSMASQ, REGISTRATOR, *FIREWALLS, *ENGINES)
+    )
+    listeners_future = start_thread(lambda: ports.on_port_53(host))
+    network_future = start_thread(lambda: network.look(host))
+    resolver_future = start_thread(lambda: dns_plan.observe_resolver(host))
+    upstreams_future = start_thread(lambda: _upstreams(host, network_future.result()))
+    guard_future = start_thread(lambda: firewall_plan.make(host))
     config = effective.read(host)
     endpoint, agent = api.locate(host, config, seconds=SECONDS, least=0.1)
     leader = api.ask(host, "status/leader", at=endpoint, seconds=SECONDS).text() if endpoint else ""
-    resolver, guard, processes = resolver_future.get(), guard_future.get(), process_table.agents(host)
+    resolver, guard, processes = resolver_future.result(), guard_future.result(), process_table.agents(host)
     # Without a kernel module for dummies, our own interface is a bridge.
     interfaces = (each for each in guard.facts.network.interfaces.values() if each.name != host.built_in.interface)
     return Facts(
         host=host,
         effective=config,
-        units=units_future.get(),
+        units=units_future.result(),
         agent=agent,
         leader=leader,
         processes=processes,
         foreign=consul.foreign_agents(host, processes),
-        listeners=listeners_future.get(),
-        network=network_future.get(),
+        listeners=listeners_future.result(),
+        network=network_future.result(),
         resolver=mode.explain(resolver.seen, resolver.decision),
         is_resolver_blocked=bool(resolver.decision.reason),
-        upstreams=upstreams_future.get(),
+        upstreams=upstreams_future.result(),
         bridges=tuple(each.name for each in interfaces if each.kind == "bridge"),
         blocked=guard.blocked,
         has_dnsmasq=have("dnsmasq"),

@@ -9,12 +9,11 @@ import glob
 import io
 import os
 import stat
-import time
 from collections.abc import Callable, Iterator
 from typing import BinaryIO, Protocol
 
 from host_program.system.output import Failure
-from host_program.system.process import have, run
+from host_program.system.process import have, run, wait_until
 
 # No file that is read has more bytes, so that a huge one costs neither memory nor time.
 LIMIT = 16 * 1024 * 1024
@@ -48,9 +47,7 @@ def locked(path: str) -> Iterator[None]:
             stack.callback(os.close, handle)
             # Whoever can open a lock can hold it, and the first release left locks that everybody can open.
             os.fchmod(handle, 0o600)
-            end = time.monotonic() + LOCK_SECONDS
-            while not _try_lock(handle) and time.monotonic() < end:
-                time.sleep(0.02)
+            wait_until(lambda: _try_lock(handle), LOCK_SECONDS, 0.02)
         yield
 
 

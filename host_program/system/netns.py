@@ -6,7 +6,7 @@ import os
 from collections.abc import Callable
 from typing import TypeVar
 
-from host_program.system.threads import Future
+from host_program.system.threads import start_thread
 
 T = TypeVar("T")
 # https://man7.org/linux/man-pages/man2/setns.2.html
@@ -18,7 +18,7 @@ def inside(path: str, function: Callable[[], T]) -> T | None:
 
     A namespace belongs to a thread, so a thread enters it and ends there, and no program has to be started inside.
     """
-    return Future(lambda: function() if _enter(path) else None).get()
+    return start_thread(lambda: function() if _enter(path) else None).result()
 
 
 def _enter(path: str) -> bool:

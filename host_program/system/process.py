@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import os
 import sys
-from collections.abc import Iterator, Mapping
+import time
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from typing import Any, NamedTuple
 
@@ -65,6 +66,16 @@ def run(*argv: str, seconds: float = 5.0, text: str = "", has_terminal: bool = T
     except OSError as error:
         return Done(NOT_FOUND, "", f"{argv[0]}: {error.strerror}")
     return Done(completed.returncode, completed.stdout, completed.stderr)
+
+
+def wait_until(is_done: Callable[[], object], seconds: float, pause: float = 0.2) -> bool:
+    """Call a function until it returns a true value, and return whether it did so in time."""
+    end = time.monotonic() + seconds * timeout_factor()
+    while not is_done():
+        if time.monotonic() >= end:
+            return False
+        time.sleep(pause)
+    return True
 
 
 def timeout_factor() -> float:

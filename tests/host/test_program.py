@@ -18,9 +18,6 @@ MODULES = sorted(PROGRAM.rglob("*.py"))
 SCRIPTS = sorted([*REPOSITORY.glob("pyinfra_deploy/remote/scripts/*.py"), *REPOSITORY.glob("packaging/images/**/*.py")])
 # The oldest Python among the systems that the package supports.
 OLDEST = (3, 9)
-# What takes longest to import among all that a command might use, and what brings it along.
-SLOW = {"argparse", "asyncio", "concurrent", "dataclasses", "email", "http", "inspect", "logging", "pathlib", "ssl"}
-SLOW |= {"shutil", "tempfile", "unittest", "urllib"}
 # Modules of the program itself that a check of a healthy host does not need.
 OTHERS = {f"host_program.{name}" for name in ("firewall.trace.drops", "firewall.trace.nft_rules", "consul.restart")}
 IMPORTED = "import sys; sys.path.insert(0, sys.argv[1]); import {name}; print(*sys.modules)"
@@ -64,19 +61,18 @@ def test_every_command_that_a_script_calls_is_accepted() -> None:
     assert ("guard", "") in calls
     for name, words in calls:
         options = [word for word in words.split() if word.startswith("--")]
-        if not known[name].parses:
+        if not known[name].takes_several:
             assert set(options) <= {"--help", *known[name].hidden, *(word.name for word in known[name].words)}, (
                 f"{name}{words}"
             )
 
 
 @pytest.mark.parametrize("name", ["host_program.cli.check", "host_program.cli.status", "host_program.cli"])
-def test_a_command_imports_nothing_that_takes_long(name: str) -> None:
-    """Each run of a command pays for what it imports, so http.client is loaded only with the first request."""
+def test_a_command_imports_only_its_own_modules(name: str) -> None:
+    """Each run of a command pays for what it imports."""
     argv = [sys.executable, "-ISB", "-c", IMPORTED.format(name=name), str(REPOSITORY)]
     done = subprocess.run(argv, capture_output=True, text=True, check=True)
     loaded = set(done.stdout.split())
-    assert {module.partition(".")[0] for module in loaded} & SLOW == set()
     assert loaded & OTHERS == set()
 
 

@@ -11,7 +11,7 @@ from host_program.consul import account, api
 from host_program.settings import Host
 from host_program.system.http import Address
 from host_program.system.output import PROGRAM, Failure, clean
-from host_program.system.threads import Future, for_each
+from host_program.system.threads import for_each, start_thread
 
 # The first of these that the host has may read most. Only root reads their files; others get the default token's view.
 TOKENS = ("MANAGEMENT_TOKEN_FILE", "DNS_TOKEN_FILE", "AGENT_TOKEN_FILE")
@@ -62,10 +62,10 @@ class Reader:
         """Return the instances of all services. Consul has no stable endpoint for that, so each node is asked for."""
         names = [str(each["Node"]) for each in self._ask("catalog/nodes") or ()]
         at = api.expected(self._host)
-        checks = [Future(partial(self._ask, f"health/state/{status}", at)) for status in ("critical", "warning")]
+        checks = [start_thread(partial(self._ask, f"health/state/{status}", at)) for status in ("critical", "warning")]
         nodes = list(self._nodes(names, at))
         failing: dict[tuple[str, str], list[dict[str, Any]]] = {}
-        for check in (check for each in checks for check in each.get() or ()):
+        for check in (check for each in checks for check in each.result() or ()):
             failing.setdefault((check["Node"], check["ServiceID"]), []).append(check)
         instances: list[Instance] = []
         for each in nodes:

@@ -22,7 +22,7 @@ from host_program.settings import Host, membership
 from host_program.system.http import tls_context, with_port
 from host_program.system.output import shorten
 from host_program.system.process import timeout_factor
-from host_program.system.threads import Future
+from host_program.system.threads import start_thread
 
 CONNECT_SECONDS = 2.0
 # A server without a leader holds a request for 7 s, and logs an error if the caller has gone by then.
@@ -83,10 +83,10 @@ def survey(host: Host, config: Effective, more: Iterable[str] = ()) -> Survey:
     datacenter = host.member.datacenter if host.member else str(config.get("datacenter")).lower()
     access = _access(host, config)._replace(datacenter=datacenter)
     names = dict.fromkeys(split_port(each)[0] for each in (*entries(host, config), *more) if PROVIDER not in each)
-    resolved = [Future(partial(_resolve, name)) for name in names]
-    addresses = dict.fromkeys(address for each in resolved for address in each.get())
-    probes = {address: Future(partial(probe, access, address)) for address in addresses}
-    replies = {address: each.get() for address, each in probes.items()}
+    resolved = [start_thread(partial(_resolve, name)) for name in names]
+    addresses = dict.fromkeys(address for each in resolved for address in each.result())
+    probes = {address: start_thread(partial(probe, access, address)) for address in addresses}
+    replies = {address: each.result() for address, each in probes.items()}
     return Survey(
         [address for address, reply in replies.items() if reply.has_leader],
         {address: reply.unknown for address, reply in replies.items() if reply.unknown},

@@ -18,7 +18,7 @@ from host_program.system import docker, systemd
 from host_program.system.changes import Change, command, remove
 from host_program.system.files import locked
 from host_program.system.output import PROGRAM, Failure, say, warn
-from host_program.system.process import run, timeout_factor
+from host_program.system.process import run, timeout_factor, wait_until
 
 if TYPE_CHECKING:
     from host_program.consul.restarting.turn import Turn
@@ -148,13 +148,9 @@ def in_turn(host: Host, own: Turn, request: Callable[[], object], *, seconds: fl
 
 
 def _wait_until_back(host: Host, own: Turn) -> None:
-    end = time.monotonic() + START_SECONDS * timeout_factor()
-    while not (_has_started(host) and own.is_back()):
-        if time.monotonic() > end:
-            warn(f"Consul is not back in its cluster yet; see {PROGRAM} check")
-            _had_leader.discard(host.root)
-            return
-        time.sleep(0.5)
+    if not wait_until(lambda: _has_started(host) and own.is_back(), START_SECONDS, 0.5):
+        warn(f"Consul is not back in its cluster yet; see {PROGRAM} check")
+        _had_leader.discard(host.root)
 
 
 def _has_started(host: Host) -> bool:

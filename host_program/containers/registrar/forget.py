@@ -26,9 +26,8 @@ AT_ONCE = 50
 ID = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.-]+:[0-9]+(:udp)?")
 
 
-def main(host: Host, arguments: list[str]) -> int:
+def main(host: Host) -> int:
     """Deregister all services of ours in parallel; raise Failure if Consul keeps any."""
-    del arguments
     if is_left_to_another(host):
         return 0
     token, place = token_of(host), api.find(host)

@@ -23,7 +23,7 @@ from host_program.containers.registrar.stopping import Stopping
 from host_program.settings import Host
 from host_program.system.output import say, shorten
 from host_program.system.sockets import is_local
-from host_program.system.threads import Future
+from host_program.system.threads import start_thread
 
 # Everything is looked at this often (s), because an event may be lost.
 INTERVAL = 10.0
@@ -229,13 +229,13 @@ class Registrar:
         if meanwhile and len(hints) > BURST:
             first = list(hints)[: len(hints) // FIRST_PART]
             note(engine.inspect(self.host, first))
-            others = Future(partial(engine.inspect, self.host, waiting.difference(first)))
+            others = start_thread(partial(engine.inspect, self.host, waiting.difference(first)))
             self._is_partial = True
             try:
                 meanwhile()
             finally:
                 self._is_partial = False
-            note(others.get())
+            note(others.result())
         else:
             note(engine.inspect(self.host, waiting))
         self.has_missed = not waiting.isdisjoint(hints)

@@ -28,7 +28,7 @@ IMAGE = (
 )
 
 
-def main(host: Host, arguments: list[str]) -> int:
+def main(host: Host, *, is_json: bool) -> int:
     """Print the services of this host's containers; change nothing."""
     if engine.is_stopped(host):
         left = shorten(" ".join(forget.registered(host, forget.token_of(host), api.find(host), is_required=True)))
@@ -91,7 +91,7 @@ def main(host: Host, arguments: list[str]) -> int:
     is_native = host.values["REGISTRATOR_ENGINE"] == "native"
     notes += [*options.faults(host), *options.differences(host)] if is_native else [IMAGE]
     notes += sharing.notes(host, services.values())
-    if arguments:
+    if is_json:
         say_json(
             {"version": 1, "services": rows, "not_published": reasons, "without_container": ghosts, "notes": notes}
         )

@@ -59,7 +59,7 @@ from host_program.settings import Host
 from host_program.system import systemd
 from host_program.system.docker import choose_unit
 from host_program.system.systemd import DNSMASQ, DOCKER, GUARD, REGISTRATOR, SNAP_DOCKER, Unit
-from host_program.system.threads import Future
+from host_program.system.threads import start_thread
 
 
 class Facts(NamedTuple):
@@ -141,93 +141,93 @@ def gather(host: Host) -> Facts:
     unit_names = (host.built_in.consul_unit, DNSMASQ, DOCKER, SNAP_DOCKER, REGISTRATOR, GUARD)
     of_backups = (backup.TIMER, backup.SERVICE) if host.values["BACKUP_DIR"] else ()
     of_join = (join.SERVICE,) if host.awaits_join else ()
-    units_future = Future(lambda: systemd.show(*unit_names, *of_backups, *of_join))
-    holders_future = Future(lambda: ports.survey(host))
-    network_future = Future(lambda: network.look(host))
-    guard_future = Future(lambda: network.look_at_guard(host) if is_root and host.built_in.guard else None)
-    docker_future = Future(lambda: docker.look(host, choose_unit(units_future.get())))
-    published_future = Future(lambda: published.look(host) if is_root else None)
-    complaints_future = Future(lambda: journal.look(units_future.get()))
-    applications_future = Future(lambda: applications.look(host, is_root=is_root))
-    failed_future = Future(lambda: units.look(host))
+    units_future = start_thread(lambda: systemd.show(*unit_names, *of_backups, *of_join))
+    holders_future = start_thread(lambda: ports.survey(host))
+    network_future = start_thread(lambda: network.look(host))
+    guard_future = start_thread(lambda: network.look_at_guard(host) if is_root and host.built_in.guard else None)
+    docker_future = start_thread(lambda: docker.look(host, choose_unit(units_future.result())))
+    published_future = start_thread(lambda: published.look(host) if is_root else None)
+    complaints_future = start_thread(lambda: journal.look(units_future.result()))
+    applications_future = start_thread(lambda: applications.look(host, is_root=is_root))
+    failed_future = start_thread(lambda: units.look(host))
 
     # Each of these steps needs the result of the previous one.
     config = effective.read(host)
     http, dns = endpoints.http(host, config), endpoints.dns(host, config)
     agent = consul.ask_agent(host, http, config)
-    servers_future = Future(lambda: servers.look(host, agent))
-    services_future = Future(lambda: services.look(host, agent) if is_root else Services())
-    certificates_future = Future(lambda: certificates.look(host, agent, config))
+    servers_future = start_thread(lambda: servers.look(host, agent))
+    services_future = start_thread(lambda: services.look(host, agent) if is_root else Services())
+    certificates_future = start_thread(lambda: certificates.look(host, agent, config))
     has_backups = bool(of_backups) and consul.is_server(host, agent, config)
     name = consul.own_name(host, agent, config)
     has_cache = bool(config.get("dns_config.use_cache") or agent.itself.pick("DebugConfig", "DNSUseCache"))
     query = names.name_to_ask(host, name, consul.dns_port(host, dns), has_cache=has_cache)
-    unit = units_future.get().get(host.built_in.consul_unit) or Unit(host.built_in.consul_unit)
-    node_future = Future(lambda: node.look(host, agent, unit, config))
+    unit = units_future.result().get(host.built_in.consul_unit) or Unit(host.built_in.consul_unit)
+    node_future = start_thread(lambda: node.look(host, agent, unit, config))
     reply = consul.ask_names(host, query, agent, unit, dns)
     if reply and not reply.is_known and agent.advertised and node.are_servers_in_maintenance(host, agent):
         # A node's own name resolves in any state.
         name = query = name.replace("consul.service.", f"{agent.itself.text('Config', 'NodeName')}.node.", 1)
         reply = consul.ask_names(host, query, agent, unit, dns)
     replies = reply, None if reply else consul.ask_names_elsewhere(query, agent, dns, ours=host.built_in.address)
-    consul_future = Future(
+    consul_future = start_thread(
         lambda: consul.look(host, agent=agent, replies=replies, unit=unit, is_root=is_root, effective_config=config)
     )
-    outage_future = Future(lambda: _probe_outage(host, consul_future.get(), servers_future.get()))
-    isolation_future = Future(lambda: isolation.look(host, consul_future.get(), servers_future.get(), unit))
+    outage_future = start_thread(lambda: _probe_outage(host, consul_future.result(), servers_future.result()))
+    isolation_future = start_thread(lambda: isolation.look(host, consul_future.result(), servers_future.result(), unit))
     port = consul.dns_port(host, dns)
-    cache_future = Future(lambda: cache.look(host, agent, unit, port) if has_cache and reply else Cache())
+    cache_future = start_thread(lambda: cache.look(host, agent, unit, port) if has_cache and reply else Cache())
     # A name that nobody answers is not looked up elsewhere.
     answered = query if any(replies) or upstream_fallback.are_used(host) else ""
     dnsmasq = names.look_at_dnsmasq(host, answered)
-    upstreams_future = Future(lambda: names.look_at_upstreams(host, dnsmasq))
-    resolver_future = Future(lambda: names.look_at_resolver(host, name, *replies, dnsmasq.reply))
+    upstreams_future = start_thread(lambda: names.look_at_upstreams(host, dnsmasq))
+    resolver_future = start_thread(lambda: names.look_at_resolver(host, name, *replies, dnsmasq.reply))
 
-    holders, listening = holders_future.get()
+    holders, listening = holders_future.result()
     if not (has_usual_port := consul.has_usual_port(host, http)):
         holders.pop(host.built_in.http_port, None)
     has_dns = _has_dns(dnsmasq, holders)
-    engine = docker_future.get()
+    engine = docker_future.result()
     if is_root and has_dns and engine.is_answering:
         has_api = agent.is_at_ours and access.level(host) != access.NAMES_ONLY
         engine = docker.ask_inside(host, engine, answered, has_api=has_api)
-    is_host_answered = has_dns and (consul_future.get().is_served or not has_usual_port)
-    registered = published_future.get()
+    is_host_answered = has_dns and (consul_future.result().is_served or not has_usual_port)
+    registered = published_future.result()
     return Facts(
         host=host,
         is_root=is_root,
         settings_file=settings.look(host, is_root=is_root),
-        units=units_future.get(),
-        complaints=complaints_future.get(),
+        units=units_future.result(),
+        complaints=complaints_future.result(),
         holders=holders,
-        network=network_future.get(),
-        guard=guard_future.get(),
-        consul=consul_future.get(),
+        network=network_future.result(),
+        guard=guard_future.result(),
+        consul=consul_future.result(),
         dnsmasq=dnsmasq,
-        upstreams=upstreams_future.get(),
-        resolver=resolver_future.get(),
+        upstreams=upstreams_future.result(),
+        resolver=resolver_future.result(),
         has_variable=names.has_variable(host),
         proxies=proxies.look(host),
         docker=engine,
         published=registered,
         firewall=_probe_firewall(host, engine, is_host_answered=is_host_answered) if is_root else Firewall(),
         consul_name=name,
-        servers=servers_future.get(),
-        certificates=certificates_future.get(),
+        servers=servers_future.result(),
+        certificates=certificates_future.result(),
         has_backups=has_backups,
         last_backup=backup.newest(host) if has_backups else None,
-        node=node_future.get(),
+        node=node_future.result(),
         listening=listening,
         reach=reach.look(host, engine.asked or (), registered.targets) if registered and engine.are_answered else None,
-        applications=applications_future.get(),
+        applications=applications_future.result(),
         withheld=tuple(describe_withheld(host)),
-        failed_units=failed_future.get(),
-        outage=outage_future.get(),
-        cache=cache_future.get(),
+        failed_units=failed_future.result(),
+        outage=outage_future.result(),
+        cache=cache_future.result(),
         left_data=applications.look_at_left_data(host, is_root=is_root),
         full_disks=disk.look(host, engine.engine, data.directory(host, config)),
-        services=services_future.get(),
-        isolation=isolation_future.get(),
+        services=services_future.result(),
+        isolation=isolation_future.result(),
         unusable=api.unusable.get(host.root),
         unresolving=resolving.look(host, engine, answered) if dnsmasq.is_finding and engine.are_answered else (),
     )

@@ -18,7 +18,7 @@ from host_program.system.dns_client import Reply
 from host_program.system.output import Failure, shorten
 from host_program.system.process import run
 from host_program.system.systemd import Unit
-from host_program.system.threads import Future
+from host_program.system.threads import start_thread
 
 # A name without a connection tries again, and logs its failure, more often than this.
 RECENT = "--since=-200s"
@@ -58,10 +58,12 @@ def look(host: Host, agent: Agent, unit: Unit, port: int) -> Cache:
 
     domain = agent.itself.text("DebugConfig", "DNSDomain")
     is_stale = partial(_is_stale, host, port, domain)
-    probes = {name: Future(partial(is_stale, name)) for name in sorted(names)}
-    probes[NEW_NAMES] = Future(partial(is_stale, f"check-{os.urandom(4).hex()}"))
-    probes[NODES] = Future(lambda: _is_failure(dns_client.ask(host.built_in.address, port, f"consul.node.{domain}")))
-    return Cache(tuple(name for name, probe in probes.items() if probe.get()), lookout.is_watched(host))
+    probes = {name: start_thread(partial(is_stale, name)) for name in sorted(names)}
+    probes[NEW_NAMES] = start_thread(partial(is_stale, f"check-{os.urandom(4).hex()}"))
+    probes[NODES] = start_thread(
+        lambda: _is_failure(dns_client.ask(host.built_in.address, port, f"consul.node.{domain}"))
+    )
+    return Cache(tuple(name for name, probe in probes.items() if probe.result()), lookout.is_watched(host))
 
 
 def _is_failure(reply: Reply | None) -> bool:

@@ -15,7 +15,7 @@ from host_program.system import docker, netns, process_table
 from host_program.system.process import Done, have, run
 from host_program.system.process_table import Process
 from host_program.system.systemd import Unit
-from host_program.system.threads import Future
+from host_program.system.threads import start_thread
 
 SECONDS = 8.0
 # At most this many containers are asked, one of each bridge network, because each bridge can be blocked separately.
@@ -122,18 +122,18 @@ def look(host: Host, unit: Unit) -> Docker:
         return engine._replace(engine=_describe_podman(host)) if have("podman") else engine
     if not engine.may_ask:
         return engine
-    networks = Future(_bridges)
-    described = Future(lambda: _describe(host))
+    networks = start_thread(_bridges)
+    described = start_thread(lambda: _describe(host))
     answer = run("docker", "ps", "--format", "{{.Names}}\\t{{.Networks}}\\t{{.Ports}}", seconds=SECONDS)
-    engine = engine._replace(answer=answer, engine=described.get())
+    engine = engine._replace(answer=answer, engine=described.result())
     if not answer.is_ok:
         return engine
     may_see_rules = not engine.engine.is_podman and (bool(host.root) or os.geteuid() == 0)
-    flushed = Future(lambda: may_see_rules and docker_rules.are_flushed(host, described.get().firewall))
+    flushed = start_thread(lambda: may_see_rules and docker_rules.are_flushed(host, described.result().firewall))
     containers = tuple(_parse(line) for line in answer.out.splitlines() if line.strip())
     is_registrator = any(container.name == docker.REGISTRATOR_CONTAINER for container in containers)
     image = host.values["REGISTRATOR_IMAGE"]
-    bridges = networks.get()
+    bridges = networks.result()
     return engine._replace(
         containers=containers,
         other_registrars=tuple(process_table.other_registrars(host)) if host.built_in.registrator else (),
@@ -142,7 +142,7 @@ def look(host: Host, unit: Unit) -> Docker:
         bridged=tuple(each.name for each in containers if set(each.networks) & (bridges or set()))[-DESCRIBED_LIMIT:],
         is_beside_podman=not engine.engine.is_podman and process_table.has_podman_containers(host),
         has_stopped=bridges is None,
-        lacks_rules=flushed.get(),
+        lacks_rules=flushed.result(),
     )
 
 

@@ -19,7 +19,7 @@ from host_program.system import dns_client
 from host_program.system.dns_client import Reply
 from host_program.system.files import read_text
 from host_program.system.process import have, run
-from host_program.system.threads import Future
+from host_program.system.threads import start_thread
 
 # pam_env accepts lines as for a shell: https://man7.org/linux/man-pages/man8/pam_env.8.html
 VARIABLE = re.compile(r"^[ \t]*(?:export[ \t]+)?CONSUL_HTTP_ADDR=", re.MULTILINE)
@@ -122,12 +122,12 @@ def look_at_upstreams(host: Host, dnsmasq: Dnsmasq) -> Upstreams | None:
     forwards = (option.value for option in dnsmasq.options if option.key == "server" and option.domains)
     of_domains = {value.rpartition("/")[2].removesuffix("#53") for value in forwards}
     servers = tuple(server for server in outside if server in forwarded or server not in of_domains) or outside
-    asked = {server: Future(partial(_is_answering, server)) for server in forwarded}
-    address_future = Future(lambda: _ask_twice(address, dns_client.A))
+    asked = {server: start_thread(partial(_is_answering, server)) for server in forwarded}
+    address_future = start_thread(lambda: _ask_twice(address, dns_client.A))
     reply = _ask_twice(address, dns_client.NS)
     if reply is None or reply.code == dns_client.REFUSED:
-        reply = address_future.get() or reply
-    return Upstreams(servers, reply.code if reply else None, {server: each.get() for server, each in asked.items()})
+        reply = address_future.result() or reply
+    return Upstreams(servers, reply.code if reply else None, {server: each.result() for server, each in asked.items()})
 
 
 def _is_answering(server: str) -> bool:

@@ -9,7 +9,7 @@ from host_program import state
 from host_program.consul.config.effective import Effective
 from host_program.settings import Host
 from host_program.system.http import with_port
-from host_program.system.threads import Future
+from host_program.system.threads import start_thread
 
 
 class Outage(NamedTuple):
@@ -41,13 +41,13 @@ def look(host: Host, config: Effective) -> Outage | None:
         return None
     port = config.config.number("ports.server", 8300)
     asked = tuple(dict.fromkeys(with_port(each, port) for each in addresses))
-    probes = [Future(partial(is_listening, each)) for each in asked]
+    probes = [start_thread(partial(is_listening, each)) for each in asked]
     found = servers.survey(host, config)
     leading = found.leading
     joinable = next((each for each in leading if servers.accepts_gossip(host, config, each)), "")
     return Outage(
         asked=asked,
-        is_listening=any(probe.get() for probe in probes),
+        is_listening=any(probe.result() for probe in probes),
         leading=joinable or "".join(leading[:1]),
         has_gossip=bool(joinable),
         is_watched=lookout.is_watched(host),

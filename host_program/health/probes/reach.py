@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import socket
 from collections.abc import Sequence
+from concurrent.futures import Future
 from typing import NamedTuple
 
 from host_program.firewall.trace.result import Blocked
@@ -13,7 +14,7 @@ from host_program.settings import Host
 from host_program.system import netns
 from host_program.system.process import timeout_factor
 from host_program.system.sockets import is_local
-from host_program.system.threads import Future
+from host_program.system.threads import start_thread
 
 # Longer than the first repetition of a lost SYN.
 SECONDS = 1.5
@@ -41,10 +42,10 @@ def look(host: Host, asked: Sequence[Asked], targets: Sequence[Target]) -> Reach
         return True
 
     def start(container: Asked) -> Future[bool | None]:
-        return Future(lambda: netns.inside(f"/proc/{container.process}/ns/net", connects))
+        return start_thread(lambda: netns.inside(f"/proc/{container.process}/ns/net", connects))
 
     tried = [(container, start(container)) for container in asked]
-    failed = next((container for container, result in tried if result.get() is False), None)
+    failed = next((container for container, result in tried if result.result() is False), None)
     if failed is None:
         return Reach(target)
     if not connects() or has_ended(failed.name, failed.process):

@@ -46,7 +46,7 @@ def lines() -> Iterator[tuple[str, str]]:
     """Yield each command and each of its words."""
     yield from typed([*COMMANDS, *(word.name for word in OPTIONS)])
     for name, command in COMMANDS.items():
-        if command.words or not command.parses:
+        if command.words or not command.takes_several:
             yield from typed([*(word.name for word in command.words), "--help"], f"{name} ")
 
 

@@ -4,7 +4,7 @@ import os
 
 import pytest
 
-from host_program.cli import confirm
+from host_program.cli.confirm import confirm
 from host_program.system.output import Failure
 
 
@@ -18,7 +18,7 @@ def keyboard(monkeypatch):
 
 def test_yes_confirms(keyboard, capsys):
     keyboard.write(b"yes\n")
-    confirm.by([])("All is replaced.")
+    confirm("All is replaced.", assume_yes=False)
     assert capsys.readouterr().err == 'All is replaced.\nType "yes" to continue:\n'
 
 
@@ -26,4 +26,4 @@ def test_yes_confirms(keyboard, capsys):
 def test_anything_else_does_not(keyboard, typed):
     keyboard.write(typed)
     with pytest.raises(Failure, match="nothing is changed"):
-        confirm.by([])("All is replaced.")
+        confirm("All is replaced.", assume_yes=False)

@@ -148,6 +148,6 @@ def test_consul_does_not_start_without_knowing_its_role(host):
 
 @pytest.mark.parametrize(("role", "count"), [("server", 1), ("client", 0)])
 def test_env_names_the_file_of_the_management_token(host, capsys, role, count):
-    env.main(as_member(host, role), [])
+    env.main(as_member(host, role))
     line = "export CONSUL_HTTP_TOKEN_FILE=/etc/consul-docker-host/cluster/management.token"
     assert capsys.readouterr().out.splitlines()[1:] == [line] * count

@@ -6,6 +6,8 @@ from pathlib import Path
 import pytest
 
 from host_program.cli import rotate
+from host_program.cli.arguments import parse_arguments
+from host_program.cli.commands import COMMANDS
 from host_program.consul.config import effective
 from host_program.consul.stored import keyring, registrations
 from host_program.system.output import Failure
@@ -23,14 +25,17 @@ def member(rendered, tmp_path):
 
 
 def test_nodes_are_given_one_by_one_or_with_commas():
-    assert rotate.parse(["--expel", "a,b", "--force", "--expel=c"]) == ({"--force"}, ["a", "b", "c"])
+    parsed = parse_arguments("rotate", COMMANDS["rotate"], ["--expel", "a,b", "--force", "--expel=c"])
+    assert parsed == {"force": True, "expel": ["a,b", "c"]}
 
 
-@pytest.mark.parametrize("line", ["--expel", "--expel --force", "--expel a --finish", "--force=1", "web-3"])
+@pytest.mark.parametrize(
+    "line", ["--expel", "--expel --force", "--expel a --finish", "--force=1", "web-3", "--expel ,"]
+)
 def test_a_wrong_option_is_a_usage_error(line):
     with pytest.raises(Failure) as caught:
-        rotate.parse(line.split())
-    assert caught.value.code == rotate.USAGE
+        rotate.main(None, **parse_arguments("rotate", COMMANDS["rotate"], line.split()))
+    assert caught.value.code == 3
 
 
 @pytest.mark.parametrize(

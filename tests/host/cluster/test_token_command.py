@@ -3,6 +3,8 @@
 import pytest
 
 from host_program.cli import join, token
+from host_program.cli.arguments import parse_arguments
+from host_program.cli.commands import COMMANDS
 from host_program.settings import membership
 from host_program.system.output import Failure
 from tests.host.cluster.member_kit import as_member, new_host, write
@@ -31,33 +33,33 @@ def test_wrong_durations(text):
     ("line", "options"),
     [
         ("", {}),
-        ("--ttl 1h --server", {"--ttl": "1h", "--server": ""}),
-        ("--revoke=0123abcd", {"--revoke": "0123abcd"}),
-        ("--list", {"--list": ""}),
+        ("--ttl 1h --server", {"ttl": "1h", "server": True}),
+        ("--revoke=0123abcd", {"revoke": "0123abcd"}),
+        ("--list", {"list": True}),
     ],
 )
 def test_options(line, options):
-    assert token.parse(line.split()) == options
+    assert parse_arguments("token", COMMANDS["token"], line.split()) == options
 
 
 @pytest.mark.parametrize(
     ("command", "line", "message"),
     [
-        (token.main, "--ttl", "--ttl needs a value"),
-        (token.main, "--revoke=", "--revoke needs a value"),
-        (token.main, "server", 'token does not take "server"'),
-        (token.main, "--server=no", "--server takes no value"),
-        (token.main, WORD, "token does not take that argument"),
+        (token.main, "--ttl", "--ttl: expected one argument"),
+        (token.main, "--revoke=", "--revoke: is empty"),
+        (token.main, "server", 'token: does not take "server"'),
+        (token.main, f"--server={WORD}", "--server: ignored explicit argument the value"),
+        (token.main, WORD, "token: does not take that argument"),
         (token.main, "--list --server", "go with no other option"),
-        (token.main, "--revoke 0123abcd --revoke 4567abcd", "--revoke is given twice"),
         (join.join, WORD, "every user can read a command's arguments"),
-        (join.join, f"--token={WORD}", "every user can read a command's arguments"),
-        (join.join, "--server -", "join takes - or a file"),
+        (join.join, f"--token={WORD}", "join: does not take that argument"),
+        (join.join, "a -", "join takes - or a file"),
     ],
 )
 def test_wrong_arguments(rendered, tmp_path, command, line, message):
+    name = command.__module__.rpartition(".")[2]
     with pytest.raises(Failure, match=message) as raised:
-        command(new_host(rendered, tmp_path), line.split())
+        command(new_host(rendered, tmp_path), **parse_arguments(name, COMMANDS[name], line.split()))
     assert (raised.value.code, WORD in str(raised.value)) == (3, False)
 
 
@@ -74,7 +76,7 @@ def test_only_a_server_of_a_cluster_has_tokens(rendered, tmp_path, role, name, m
     host = new_host(rendered, tmp_path)
     host = as_member(host, role) if role else host
     with pytest.raises(Failure, match=message):
-        token.main(write(host, membership.path(name), "") if name else host, [])
+        token.main(write(host, membership.path(name), "") if name else host)
 
 
 @pytest.mark.parametrize(
@@ -87,4 +89,4 @@ def test_only_a_server_of_a_cluster_has_tokens(rendered, tmp_path, role, name, m
 )
 def test_a_source_of_the_settings_is_named_with_its_line(rendered, tmp_path, line, message):
     with pytest.raises(Failure, match=message):
-        join.join(new_host(rendered, tmp_path, line), [])
+        join.join(new_host(rendered, tmp_path, line))

@@ -10,12 +10,13 @@ from pathlib import Path
 
 import pytest
 
-from host_program.cluster import acl, fetch, manage
+from host_program.cluster import acl, fetch
 from host_program.cluster.join_token import JoinToken
 from host_program.consul import admin_agent, api
 from host_program.consul.admin_agent import free_port
 from host_program.consul.rendering import autojoin
 from host_program.system.output import Failure
+from host_program.system.process import wait_until
 from tests.host.cluster.member_kit import GOSSIP_KEY, new_host
 from tests.host.judge import consul_program
 
@@ -81,7 +82,7 @@ def token(host, monkeypatch):
         return api.fetch(host, f"kv/{acl.MEMBER_SECRETS}", **options)[0] == api.OK
 
     with admin_agent.started(host, str(folder), document):
-        assert manage.wait_until(has_stored, 60)
+        assert wait_until(has_stored, 60)
         yield JoinToken(
             "client", "dc1", "consul", f"{port} {gossip} 0", [SERVER], ca.read_text(), GOSSIP_KEY, SECRET, 0
         )

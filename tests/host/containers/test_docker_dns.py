@@ -144,7 +144,7 @@ def test_a_new_docker_keeps_a_file_that_was_put_there_for_it(host):
 
 def test_the_setting_keeps_the_key_from_a_new_docker(host):
     plain = load_host(str(host.root))
-    assert docker_dns.main(plain._replace(built_in=plain.built_in._replace(docker_dns_if_new=False)), ["new"]) == 1
+    assert docker_dns.main(plain._replace(built_in=plain.built_in._replace(docker_dns_if_new=False)), action="new") == 1
     assert not (host.root / FILE).exists()
 
 
