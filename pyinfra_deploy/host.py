@@ -9,6 +9,7 @@ from pyinfra.api.exceptions import DeployError
 from pyinfra.api.operation import OperationMeta
 from pyinfra.context import host
 
+from consul_docker_host.core.errors import BuildError
 from pyinfra_deploy import operations
 from pyinfra_deploy.facts import (
     SETTINGS_FILE,
@@ -47,7 +48,7 @@ from pyinfra_deploy.inventory.data import (
 )
 from pyinfra_deploy.inventory.index import package_version
 from pyinfra_deploy.inventory.instructions import Instructions, instructions_in, with_instructions
-from pyinfra_deploy.inventory.project import ProjectError, read_project
+from pyinfra_deploy.inventory.project import read_project
 from pyinfra_deploy.remote.comparison import Question, ask_at_once, known
 from pyinfra_deploy.remote.repository import (
     CHANNELS,
@@ -94,7 +95,7 @@ def given_data(arguments: Mapping[str, object]) -> dict[str, Any]:
         return given
     try:
         project = read_project(Path.cwd())
-    except ProjectError as error:
+    except BuildError as error:
         raise InvalidDataError(str(error)) from None
     given["cdh_package_name"] = given.get("cdh_package_name") or project.package_name
     version = project.consul_version if told.consul_version is None else told.consul_version

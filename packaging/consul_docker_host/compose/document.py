@@ -3,7 +3,7 @@
 PyYAML's own loader follows YAML 1.1, in which `no` is false and `22:22` is a number, and it accepts a key twice.
 """
 
-import codecs
+import json
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
@@ -73,9 +73,8 @@ class Reader:
         if len(content) > LARGEST_MIB << 20:
             hint = "move large values into files that the services mount"
             raise BuildError(f"{self.shown}: is larger than {LARGEST_MIB} MiB, the limit of a Compose file", hint=hint)
-        is_wide = content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
         try:
-            text = content.decode("utf-16" if is_wide else "utf-8-sig")
+            text = content.decode(json.detect_encoding(content))
             # Compose's parser is a port of libyaml, which allows tabs in more places than PyYAML's own.
             events = iter(list(self._limited(yaml.parse(text, Loader=getattr(yaml, "CSafeLoader", yaml.SafeLoader)))))
         except UnicodeDecodeError as error:

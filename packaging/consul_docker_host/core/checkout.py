@@ -5,9 +5,12 @@ https://git-scm.com/docs/git-config#Documentation/git-config.txt-safedirectory
 """
 
 import fnmatch
+import functools
+import hashlib
 import os
 import re
 from pathlib import Path
+from typing import NamedTuple
 
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.run import find_program, run
@@ -15,6 +18,59 @@ from consul_docker_host.core.run import find_program, run
 # What `git describe` prints: the newest tag, the number of commits since, and whether files differ from the last one.
 DESCRIBED = re.compile(r"[vV]?(?P<version>[0-9].*?)(-(?P<commits>[0-9]+)-(?P<commit>g[0-9a-f]+))?(?P<dirty>-dirty)?")
 TAGGING = "git tag v1.4.0 makes one; or give the version itself"
+SYMLINK, SUBMODULE = 0o120000, 0o160000
+INDEX_LINE = re.compile(r"(\w) ([0-7]+) (\w+) \d\t([^\0]*?)/?\0")
+SUBMODULE_PATH = re.compile(r'(?m)^\s*path\s*=\s*"?(.+?)/?"?\s*$')
+
+
+class Entry(NamedTuple):
+    """A path below the checkout's root; ``is_sparse``: a sparse checkout leaves it out."""
+
+    name: str
+    mode: int
+    digest: str = ""
+    is_sparse: bool = False
+
+    def has_content(self, content: bytes) -> bool:
+        """Return whether git has this content for the entry."""
+        algorithm = "sha1" if len(self.digest) == 40 else "sha256"
+        blob = b"blob %d\0%b" % (len(content), content)
+        return hashlib.new(algorithm, blob, usedforsecurity=False).hexdigest() == self.digest
+
+
+def find_root(path: Path, marker: str = ".git") -> Path | None:
+    """Return the nearest directory at or above an absolute path that has the marker file."""
+    return next((each for each in (path, *path.parents) if os.path.lexists(each / marker)), None)
+
+
+def list_special_entries(root: Path) -> tuple[Entry, ...]:
+    """Return all but the ordinary files. Where git cannot tell, as in an archive, return those of .gitmodules."""
+    index, modules = root / ".git/index", root / ".gitmodules"
+    if _is_clone(root):
+        # A submodule or a linked worktree has its index elsewhere, and is not remembered.
+        entries = _read_index(root, index.stat().st_mtime_ns if index.exists() else object())
+        if entries is not None:
+            return entries
+    text = modules.read_text(errors="replace") if modules.is_file() else ""
+    return tuple(Entry(path, SUBMODULE) for path in SUBMODULE_PATH.findall(text))
+
+
+@functools.lru_cache
+def _read_index(root: Path, _stamp: object) -> tuple[Entry, ...] | None:
+    """Ask git once for each ``_stamp``, because a build lists its directories several times."""
+    # In a pipeline's container, the checkout often belongs to another user. Its configuration must start no program.
+    git = ["git", "-c", f"safe.directory={root}", "-c", "core.fsmonitor=false"]
+    listed = run([*git, "ls-files", "-z", "-t", "--stage"], cwd=root, check=False)
+    if listed.returncode:
+        return None
+    found = [
+        Entry(name, int(mode, 8), digest, tag == "S") for tag, mode, digest, name in INDEX_LINE.findall(listed.stdout)
+    ]
+    # `git update-index --skip-worktree` sets the same mark, and the user may then delete the file.
+    is_sparse = any(each.is_sparse for each in found) and (
+        run([*git, "config", "--bool", "core.sparseCheckout"], cwd=root, check=False).stdout.strip() == "true"
+    )
+    return tuple(each for each in found if (is_sparse and each.is_sparse) or each.mode in {SYMLINK, SUBMODULE})
 
 
 def tagged_version(root: Path) -> str:

@@ -3,12 +3,11 @@
 import os
 import re
 import shlex
-import stat
 from collections.abc import Iterator
 from pathlib import Path
 
+from consul_docker_host.core.checkout import SUBMODULE, SYMLINK, Entry, find_root, list_special_entries
 from consul_docker_host.core.errors import BuildError
-from consul_docker_host.core.git_index import SUBMODULE, SYMLINK, Entry, find_root, special_entries
 
 # https://github.com/git-lfs/git-lfs/blob/main/docs/spec.md
 LFS_POINTER = re.compile(
@@ -63,7 +62,7 @@ def find_gaps(real: Path) -> dict[Path, str]:
 
 def _gaps_in(root: Path, wanted: Path) -> Iterator[tuple[Path, str]]:
     prefix = "".join(f"{part}/" for part in wanted.relative_to(root).parts)
-    for entry in special_entries(root):
+    for entry in list_special_entries(root):
         if not (f"{entry.name}/".startswith(prefix) or prefix.startswith(f"{entry.name}/")):
             continue
         path = root / entry.name
@@ -74,8 +73,7 @@ def _gaps_in(root: Path, wanted: Path) -> Iterator[tuple[Path, str]]:
 
 
 def _entry_fault(entry: Entry, path: Path) -> str:
-    # A directory that a sparse index leaves out may exist for the sake of a generated file.
-    if entry.is_sparse and (stat.S_ISDIR(entry.mode) or not os.path.lexists(path)):
+    if entry.is_sparse and not os.path.lexists(path):
         return _fault("is left out by a sparse checkout", path, f"{_git(path)} sparse-checkout disable")
     if entry.mode == SUBMODULE and _is_empty(path):
         git, name = _git_and_name(path)

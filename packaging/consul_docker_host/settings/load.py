@@ -67,6 +67,16 @@ def load_settings(defaults: Path, *overrides: Path | Source, check_files: FileCh
     return settings
 
 
+def load_values(defaults: Path, *overrides: Path) -> Settings:
+    """Return the settings with valid values. The rules between keys are not checked, because a build may --set some."""
+    base, own = read_toml(defaults), [translate(read_toml(each)) for each in overrides]
+    merged = functools.reduce(merge, (each.tables for each in own), dict(base.tables))
+    settings, mistakes = _validate(translate_empty_selection(merged, own), base.tables)
+    if settings is None or mistakes:
+        raise BuildError("\n".join(_lines(mistakes[:MOST_MISTAKES], base, own)), hint=explained())
+    return settings
+
+
 def project_settings(work: Workspace, *overrides: Path | Source) -> Settings:
     """Return the default settings, with the keys of ``overrides`` in place."""
     check = functools.partial(missing_files, root=work.project)

@@ -2,10 +2,11 @@
 
 import pytest
 
+from consul_docker_host.core.errors import BuildError
 from pyinfra_deploy.inventory import index
 from pyinfra_deploy.inventory.data import with_defaults
 from pyinfra_deploy.inventory.instructions import KEY, Instructions
-from pyinfra_deploy.inventory.project import ProjectError, read_project
+from pyinfra_deploy.inventory.project import read_project
 from pyinfra_deploy.steps.application_secrets import owners_of
 from tests.unit.package.test_application_variables import BLOG, shipped
 from tests.unit.package.test_applications import SHOP, project, refusal
@@ -38,7 +39,7 @@ def test_the_build_and_the_deploy_refuse_a_wrong_entry(tmp_path, entry, reason):
     said = refusal(tmp_path, text=f"{SHOP}secret_owners = {{ {entry} }}\n")
     assert "cdh.toml:5: applications.1.secret_owners" in said
     assert reason in said
-    with pytest.raises(ProjectError, match=reason):
+    with pytest.raises(BuildError, match=reason):
         read_project(tmp_path)
 
 

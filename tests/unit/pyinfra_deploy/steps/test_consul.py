@@ -2,9 +2,10 @@
 
 import pytest
 
+from consul_docker_host.core.errors import BuildError
 from pyinfra_deploy.inventory.data import mistakes
 from pyinfra_deploy.inventory.instructions import KEY, Instructions
-from pyinfra_deploy.inventory.project import ProjectError, read_project
+from pyinfra_deploy.inventory.project import read_project
 from tests.unit.pyinfra_deploy.ssh.test_session import as_it_should_be, fake, plan
 
 
@@ -82,7 +83,7 @@ def test_the_project_s_version_is_read_as_the_build_reads_it(tmp_path, lines, ve
 
 def test_what_is_no_version_is_refused(tmp_path):
     (tmp_path / "cdh.toml").write_text('[consul]\nversion = "latest"\n')
-    with pytest.raises(ProjectError, match=r"consul\.version: 'latest' is neither a series"):
+    with pytest.raises(BuildError, match=r"consul\.version: 'latest' is neither a series"):
         read_project(tmp_path)
     assert mistakes("a", {"cdh_consul": 1.20}) == [
         "a: cdh_consul: 1.2 is a number, which drops the 0 of 1.20; write it in quotes"
