@@ -73,6 +73,7 @@ jobs:
           ./inv build --backend nfpm "$@"
           ./inv release.sbom "$@"
           ./inv release.notes --version "$GITHUB_REF_NAME" >dist/notes.md
+          .venv/bin/pip install --require-hashes --no-deps -r locks/lock.txt
           .venv/bin/uv build --build-constraints locks/test.txt --require-hashes --no-create-gitignore
       - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:

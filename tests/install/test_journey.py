@@ -17,7 +17,6 @@ import pytest
 from consul_docker_host.core.checkout import project_files
 from consul_docker_host.core.programs import python_program
 from consul_docker_host.core.run import program_path, run
-from consul_docker_host.core.uv import index_settings
 from consul_docker_host.core.workspace import ROOT, file_digest
 from consul_docker_host.testbed.consul_binary import VERSIONS, cached_releases, consul_binary
 from tests.support.documented import block_with, pipeline_commands, shell_blocks
@@ -48,7 +47,8 @@ def user_in(folder, **variables):
     (folder / "my hosts").mkdir()
     passed = {name: value for name, value in os.environ.items() if name.startswith(("PIP_", "UV_", "DOCKER_"))}
     # uv does not read the settings of pip, which lead to this machine's index.
-    index = index_settings(Path(sys.prefix))[1] | {"UV_SYSTEM_CERTS": "1"}
+    listed = run([sys.executable, "-m", "pip", "config", "list"], env=passed).stdout
+    index = {"UV_DEFAULT_INDEX": url for url in re.findall(r"\.index-url='(.*)'", listed)} | {"UV_SYSTEM_CERTS": "1"}
     (folder / "tools").mkdir()
     (folder / "tools/uv").symlink_to(python_program("uv"))
     (folder / "tools/python3.15").symlink_to(os.path.realpath(sys.executable))

@@ -1,14 +1,11 @@
 """Tiny wheels for tests of installers, which need no index then."""
 
 import hashlib
-import shlex
 import zipfile
-
-from consul_docker_host.core.programs import python_program
 
 
 def make_wheel(folder, name, version="1.0", *, metadata="", files=None):
-    """Write a wheel with one package, and return its path; that of uv has a script that starts the real uv."""
+    """Write a wheel with one package, and return its path."""
     stem = f"{name.replace('-', '_')}-{version}"
     members = {
         f"{name.replace('-', '_')}/__init__.py": f'VERSION = "{version}"\n',
@@ -16,8 +13,6 @@ def make_wheel(folder, name, version="1.0", *, metadata="", files=None):
         f"{stem}.dist-info/WHEEL": "Wheel-Version: 1.0\nRoot-Is-Purelib: true\nTag: py3-none-any\n",
         **(files or {}),
     }
-    if name == "uv":
-        members[f"{stem}.data/scripts/uv"] = f'#!/bin/sh\nexec {shlex.quote(python_program("uv"))} "$@"\n'
     record = f"{stem}.dist-info/RECORD"
     members[record] = "".join(f"{member},,\n" for member in [*members, record])
     folder.mkdir(parents=True, exist_ok=True)

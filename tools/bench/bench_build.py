@@ -9,8 +9,8 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
-from consul_docker_host.core import uv
-from consul_docker_host.core.environment import BUILD, UV, Environment
+from consul_docker_host.core import pip
+from consul_docker_host.core.environment import BUILD, Environment
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.programs import Fpm, find_fpm
 from consul_docker_host.core.report import stage
@@ -89,11 +89,11 @@ def copy_project(root: Path, copy: Path) -> None:
 def install_wheel(root: Path, path: Path) -> Path:
     """Install the builder's wheel with the locked packages into a new environment, and return its cdh."""
     checkout = Environment(root=root)
-    uv.create(path, checkout.lock(UV))
-    uv.install(path, checkout.lock(BUILD))
+    pip.create(path)
+    pip.install(path, checkout.lock(BUILD))
     run([sys.executable, "-m", "hatchling", "build", "--target=wheel", f"--directory={path}"], cwd=root)
     (wheel,) = path.glob("*.whl")
-    run([str(path / "bin/uv"), "pip", "install", "--no-cache", "--no-deps", f"--python={path}", wheel.name], cwd=path)
+    run([str(path / "bin/pip"), "install", "--no-deps", wheel.name], cwd=path)
     return path / "bin/cdh"
 
 

@@ -7,10 +7,10 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from consul_docker_host.core.environment import BUILD, Environment, declared
+from consul_docker_host.core.pip import fetching_environment
 from consul_docker_host.core.programs import python_program
 from consul_docker_host.core.report import say, stage
 from consul_docker_host.core.run import run
-from consul_docker_host.core.uv import fetching_environment
 from consul_docker_host.core.workspace import Workspace, write_text
 
 # The lowest Python that pyproject.toml allows; a lock is valid for every newer one, on every system and processor.

@@ -75,7 +75,7 @@ class Inv(Program):
         """Parse the options that do not belong to a task, and leave Python's cache of bytecode on."""
         was_on = not sys.dont_write_bytecode
         super().parse_core(argv)
-        # Invoke turns it off. Since uv installs no bytecode, each run would compile all that its task imports.
+        # Invoke turns it off. Since ./inv installs no bytecode, each run would compile all that its task imports.
         if was_on:
             sys.dont_write_bytecode = False
 

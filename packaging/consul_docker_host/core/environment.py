@@ -20,15 +20,13 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from consul_docker_host.core import uv
+from consul_docker_host.core import pip
 from consul_docker_host.core.errors import BuildError, describe
 from consul_docker_host.core.locks import Lock
 from consul_docker_host.core.owner import give
 from consul_docker_host.core.workspace import ROOT, write_text
 
 BUILD = "build"
-# The group that pins uv itself.
-UV = "lock"
 # Another process may be installing, and a slow network may need long for it.
 WAIT_SECONDS = 3600.0
 # A process that runs in .venv holds its lock until the process exits.
@@ -94,9 +92,8 @@ def make(environment: Environment) -> None:
         if environment.is_current():
             return
         with _emptied(environment):
-            print_line("creating .venv from locks/build.txt (once, about ten seconds)")
-            uv.create(environment.path, environment.lock(UV))
-            write_text(environment.copy(UV), environment.lock(UV).read_text())
+            print_line("creating .venv from locks/build.txt (once, half a minute at most)")
+            pip.create(environment.path)
             _install(environment, BUILD)
             write_text(environment.marker, environment.maker() + "\n")
 
@@ -120,7 +117,7 @@ def ensure(environment: Environment, group: str, *, task: str) -> None:
             return
         if not environment.is_current():
             raise BuildError(".venv is older than locks/", hint=f"./inv {task} updates it")
-        print_line(f"adding locks/{group}.txt to .venv (once, a minute at most)")
+        print_line(f"adding locks/{group}.txt to .venv (once, two minutes at most)")
         _install(environment, group)
     # Python remembers which modules a directory has.
     importlib.invalidate_caches()
@@ -166,9 +163,9 @@ def missing(names: Sequence[str]) -> list[str]:
 
 
 def _install(environment: Environment, group: str) -> None:
-    # The lock is read before uv reads it: a lock that changes meanwhile must not count as installed.
+    # The lock is read before pip reads it: a lock that changes meanwhile must not count as installed.
     content = environment.lock(group).read_text()
-    uv.install(environment.path, environment.lock(group))
+    pip.install(environment.path, environment.lock(group))
     write_text(environment.copy(group), content)
 
 

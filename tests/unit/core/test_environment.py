@@ -1,4 +1,4 @@
-"""The launcher and the environment it makes: the real venv, pip and uv, and packages of our own instead of an index."""
+"""The launcher and the environment it makes: the real venv and pip, and packages of our own instead of an index."""
 
 import ast
 import os
@@ -49,8 +49,8 @@ ensure(Environment(root=ROOT), "extra", task="some.task")
 import tiny
 print("tiny", tiny.VERSION)
 """
-CREATED = "inv: creating .venv from locks/build.txt (once, about ten seconds)\n"
-ADDED = "inv: adding locks/extra.txt to .venv (once, a minute at most)\n"
+CREATED = "inv: creating .venv from locks/build.txt (once, half a minute at most)\n"
+ADDED = "inv: adding locks/extra.txt to .venv (once, two minutes at most)\n"
 PROJECT = """
 [project]
 dependencies = ["invoke==1.0"]
@@ -76,8 +76,7 @@ class Checkout:
 
     def environment(self, extra: Mapping[str, str] | None = None) -> dict[str, str]:
         """Return the variables by which pip knows the directory as its only index, and ``extra``."""
-        cache = {"UV_CACHE_DIR": str(self.index.with_name("uv"))}
-        return {"PIP_NO_INDEX": "1", "PIP_FIND_LINKS": str(self.index), **cache, **(extra or {})}
+        return {"PIP_NO_INDEX": "1", "PIP_FIND_LINKS": str(self.index), **(extra or {})}
 
     def inv(self, *arguments: str, program: Path | None = None, env: Mapping[str, str] | None = None) -> Result:
         """Run the launcher, by a link to it where ``program`` is one, from a directory beside the checkout."""
@@ -118,7 +117,6 @@ def make_checkout(parent: Path, name: str = "checkout") -> Checkout:
     checkout = Checkout(root=root, index=index)
     checkout.lock("build", "invoke")
     checkout.lock("extra", "tiny")
-    checkout.lock("lock", "uv")
     return checkout
 
 
@@ -251,7 +249,7 @@ def test_a_group_that_failed_is_installed_again(checkout: Checkout) -> None:
 
 @pytest.mark.long
 def test_a_wrong_hash_is_refused_and_a_failed_or_interrupted_start_is_repeated(checkout: Checkout) -> None:
-    fifo = make_wheel(checkout.index, "uv", metadata="Summary: not what was locked\n")
+    fifo = make_wheel(checkout.index, "invoke", metadata="Summary: not what was locked\n")
     failed = checkout.inv("--list")
     assert failed.returncode == 1
     assert failed.stderr.startswith(CREATED)
@@ -268,7 +266,7 @@ def test_a_wrong_hash_is_refused_and_a_failed_or_interrupted_start_is_repeated(c
         assert started.stderr.read() == "inv: stopped: .venv is incomplete; the next ./inv creates it again\n"
     assert started.returncode == 130
     fifo.unlink()
-    make_wheel(checkout.index, "uv")
+    make_wheel(checkout.index, "invoke")
     ended = checkout.inv("--list")
     assert (ended.returncode, ended.stderr) == (0, CREATED)
 
@@ -282,14 +280,6 @@ def only_child(parent: int) -> int:
         if not found or b"environment" in Path(f"/proc/{children[-1]}/cmdline").read_bytes():
             return children[-1]
         children.append(int(found[0]))
-
-
-@pytest.mark.long
-def test_a_configuration_that_leads_elsewhere_is_named(checkout: Checkout, tmp_path: Path) -> None:
-    (tmp_path / "pip.conf").write_text(f"[install]\nuser = true\ntarget = {tmp_path / 'target'}\n")
-    ended = checkout.inv("--list", env={"PIP_CONFIG_FILE": str(tmp_path / "pip.conf")})
-    assert ended.returncode == 1
-    assert f"pip did not install into {checkout.venv}: uv\n  see pip config list" in ended.stderr
 
 
 @pytest.fixture
@@ -410,8 +400,6 @@ def test_a_run_under_sudo_leaves_the_environment_to_the_owner_of_the_checkout(ch
     assert process.returncode == 0
     owners = {path.stat().st_uid for path in (checkout.venv, *checkout.venv.rglob("*")) if path.is_dir()}
     assert owners == {user}
-    cached = {path.lstat().st_uid for path in checkout.index.with_name("uv").rglob("*")}
-    assert cached == {0}, "uv links the files of root's cache into the environment"
 
 
 def test_the_test_group_has_all_others(checkout: Checkout) -> None:
