@@ -5,7 +5,6 @@ import os
 import signal
 import sys
 from collections.abc import Callable, Iterator
-from pathlib import Path
 from typing import cast
 
 import pytest
@@ -14,9 +13,9 @@ from consul_docker_host.core.run import program_path
 from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.testbed import speed
 from consul_docker_host.testbed.machine import Machine
-from tools.runner.shards import group_of, read_part
+from tools.runner.shards import Shard, group_of
 
-# The host's program is imported from where it is shipped: no bytecode may be left there.
+# Tests copy the sources, and compare them, so bytecode stays out of those.
 if not (sys.pycache_prefix or sys.dont_write_bytecode):
     sys.pycache_prefix = Workspace().bytecode["PYTHONPYCACHEPREFIX"]
 # A caller's own value would be a second time stamp for everything that is built.
@@ -49,7 +48,8 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     text = "write what the code makes now into tests/golden"
     group.addoption("--rewrite-golden", action="store_true", help=text)
     group.addoption("--long", action="store_true", help="the long form: more rounds, more cases")
-    group.addoption("--part", default="", metavar="FILE", help="run only the groups of a shard, as FILE has them")
+    group.addoption("--shard", default="", metavar="K/N", help="run only the K-th of N parts of the groups")
+    group.addoption("--group", action="append", default=[], help="run only these groups")
     group.addoption("--rounds", type=int, default=5, metavar="N", help="of each measurement in a bench_*.py")
 
 
@@ -72,9 +72,12 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         leave_out(config, items, lambda item: item.get_closest_marker("long") is not None)
         if config.args_source is config.ArgsSource.TESTPATHS and not (config.option.markexpr or config.option.keyword):
             leave_out(config, items, lambda item: item.get_closest_marker("slow") is not None)
-    if path := config.getoption("part"):
-        part = read_part(Path(path))
-        leave_out(config, items, lambda item: not part.has(group_of(item.nodeid)))
+    groups = config.getoption("group")
+    if shard := config.getoption("shard"):
+        number, count = map(int, shard.split("/"))
+        groups = Shard(number=number, count=count).select(group_of(item.nodeid) for item in items)
+    if shard or groups:
+        leave_out(config, items, lambda item: group_of(item.nodeid) not in groups)
     if not config.getoption("collectonly"):
         for item in items:
             scale_timeout(item)

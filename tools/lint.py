@@ -2,7 +2,7 @@
 
 import hashlib
 import sys
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Collection
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
@@ -42,16 +42,13 @@ SCHEMAS = {
 }
 
 
-def lint(
-    work: Workspace, *, without: Collection[str] = (), more: Mapping[str, Callable[[], str]] | None = None
-) -> dict[str, str]:
-    """Run the linters and ``more``, except those in ``without``; return the complaint of each, empty if none."""
+def lint(work: Workspace, *, without: Collection[str] = ()) -> dict[str, str]:
+    """Run the linters, except those in ``without``; return the complaint of each, empty if none."""
     scripts = [str(path.relative_to(work.root)) for path in shell_scripts(work)]
     linters: dict[str, Callable[[], str]] = {
         "shellcheck": lambda: complaint_of(ask_shellcheck(scripts, work)),
         **{name: partial(_run_linter, argv, work) for name, argv in commands(work, without=without).items()},
         "shfmt": lambda: _check_style(scripts, work),
-        **(more or {}),
     }
     names = [name for name in linters if name not in without]
     shown = dict.fromkeys("check-jsonschema" if name in SCHEMAS else name for name in names)

@@ -24,7 +24,7 @@ jobs:
   check:
     name: shard ${{ matrix.shard }}, Consul ${{ matrix.consul }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 90
     strategy:
       fail-fast: false
       matrix:

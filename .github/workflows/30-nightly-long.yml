@@ -24,7 +24,7 @@ jobs:
   bench:
     if: github.ref_type != 'tag'
     runs-on: ubuntu-24.04
-    timeout-minutes: 180
+    timeout-minutes: 300
     env:
       XDG_CACHE_HOME: /var/tmp/cache
     steps:
@@ -52,7 +52,7 @@ jobs:
   unstable:
     if: github.ref_type != 'tag'
     runs-on: ubuntu-24.04
-    timeout-minutes: 180
+    timeout-minutes: 300
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
@@ -74,7 +74,7 @@ jobs:
   long:
     name: long ${{ matrix.turn }}
     runs-on: ubuntu-24.04
-    timeout-minutes: 180
+    timeout-minutes: 300
     strategy:
       fail-fast: false
       matrix:

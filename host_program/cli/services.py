@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from host_program.cli import USAGE
+from host_program.cli.commands import USAGE
 from host_program.consul import missing
 from host_program.consul.admin.instances import Instance, Reader, output_of
 from host_program.settings import Host

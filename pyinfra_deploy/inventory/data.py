@@ -13,7 +13,7 @@ from consul_docker_host.core.invocation import command
 from consul_docker_host.core.workspace import ROOT
 from host_program.health import items
 from pyinfra_deploy.inventory.instructions import instructions_in
-from pyinfra_deploy.inventory.project import FILE, Project, read_project
+from pyinfra_deploy.inventory.project import Project, read_project
 from pyinfra_deploy.remote.repository import CHANNELS, NAME
 lazy from host_program.settings import parser, secrets, values
 
@@ -303,7 +303,7 @@ def application_mistakes(given: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
     if project := project_of(given):
         names = project.applications or ()
         for name in (name for name in applications_of(given) or () if name not in names):
-            yield APPLICATIONS, f"{FILE} has no application {name!r}; it has {', '.join(names) or 'none'}"
+            yield APPLICATIONS, f"cdh.toml has no application {name!r}; it has {', '.join(names) or 'none'}"
 
 
 def type_mistakes(data: Mapping[str, Any]) -> Iterator[tuple[str, str]]:

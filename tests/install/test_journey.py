@@ -48,7 +48,8 @@ def user_in(folder, **variables):
     passed = {name: value for name, value in os.environ.items() if name.startswith(("PIP_", "UV_", "DOCKER_"))}
     # uv does not read the settings of pip, which lead to this machine's index.
     listed = run([sys.executable, "-m", "pip", "config", "list"], env=passed).stdout
-    index = {"UV_DEFAULT_INDEX": url for url in re.findall(r"\.index-url='(.*)'", listed)} | {"UV_SYSTEM_CERTS": "1"}
+    found = re.search(r"\.index-url='(.*)'", listed)
+    index = {"UV_SYSTEM_CERTS": "1"} | ({"UV_DEFAULT_INDEX": found[1]} if found else {})
     (folder / "tools").mkdir()
     (folder / "tools/uv").symlink_to(python_program("uv"))
     (folder / "tools/python3.15").symlink_to(os.path.realpath(sys.executable))

@@ -23,9 +23,6 @@ from tests.support.pipelines.runner import Runner
 from tests.support.pipelines.services import SHARED, Services, running_services
 from tests.unit.kit import copy_checkout, inv, walk
 from tools.release.status import KEY_FILE
-from tools.runner.results import step_result
-from tools.runner.suites import EVERYTHING
-from tools.runner.times import save_run
 
 pytestmark = [
     pytest.mark.long,
@@ -90,8 +87,6 @@ def prepare(work: Workspace, version: str) -> None:
     news = f"## Unreleased\n\n- News of {version}.\n\n"
     changelog.write_text(re.sub(r"(?ms)^## Unreleased\n.*?(?=^## )", news, changelog.read_text(), count=1))
     commit(work, version)
-    for suite in EVERYTHING:
-        save_run(work, step_result(suite, 1.0, {"part": ""}))
 
 
 def do_the_owners_part(work: Workspace, origin: Path) -> str:

@@ -5,19 +5,18 @@ test would go to any worker. This is the only place for the remedy.
 """
 
 import fcntl
-import functools
 from collections.abc import Generator
 from pathlib import Path
 
 import pytest
 from xdist.scheduler import LoadScopeScheduling  # type: ignore[import-untyped]
 
-from consul_docker_host.core.workspace import Workspace
 from tools.runner.shards import file_of, group_of
-from tools.runner.times import read_times, times_file
 
 # These files fill two cores by themselves. They come last, and wait until no other worker runs a test.
 ALONE = frozenset({"tests/install/test_outage_of_many.py"})
+# These files take many minutes, with few tests.
+LONGEST = frozenset({"application", "cluster", "compose_edits", "database", "journey", "own_mistakes", "own_package"})
 
 
 class DistributionScheduling(LoadScopeScheduling):  # type: ignore[misc]
@@ -28,23 +27,15 @@ class DistributionScheduling(LoadScopeScheduling):  # type: ignore[misc]
 
     def _assign_work_unit(self, node: object) -> None:
         """Give a worker the group that takes longest: one that came last would leave the other workers idle."""
-        times = recorded_seconds(is_long=self.config.getoption("long"))
-        longest = max(self.workqueue, key=lambda group: seconds_of(group, len(self.workqueue[group]), times))
+        longest = max(self.workqueue, key=lambda group: weigh(group, len(self.workqueue[group])))
         self.workqueue.move_to_end(longest, last=False)
         super()._assign_work_unit(node)
 
 
-@functools.cache
-def recorded_seconds(*, is_long: bool) -> dict[str, float]:
-    """Return how many seconds each group took; empty where nothing is recorded."""
-    work = Workspace()
-    times = read_times(work, is_long=is_long) if times_file(work).exists() else {}
-    return {group: seconds for groups in times.values() for group, seconds in groups.items()}
-
-
-def seconds_of(group: str, tests: int, times: dict[str, float]) -> float:
-    """Return how long a group takes: as recorded, else a second for each of its tests; 0 for one that comes last."""
-    return 0.0 if file_of(group) in ALONE else times.get(group, float(tests))
+def weigh(group: str, tests: int) -> int:
+    """Return how early a group starts."""
+    name = Path(file_of(group)).stem.removeprefix("test_")
+    return 0 if file_of(group) in ALONE else 1000 * (name in LONGEST) + tests
 
 
 @pytest.hookimpl(wrapper=True, tryfirst=True)

@@ -7,7 +7,6 @@ import yaml
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT
 from tests.support.pipelines.expressions import filled
-from tools.runner.goals import LONG_SHARDS
 
 WORKFLOW = ROOT / ".github/workflows/50-release.yml"
 
@@ -47,5 +46,5 @@ def test_a_release_runs_every_long_test_so_none_of_upgrades_data_or_secrets_is_f
         programs = f'sudo() {{ shift 3; echo "$@"; }}; date() {{ echo {turn * 86400}; }}'
         variables = filled(step["env"], inputs | {"matrix.turn": turn})
         commands.append(run(["bash", "-ec", f"{programs}\n{step['run']}"], env=variables).stdout.strip())
-    assert commands == [f"./inv test --strict --long --shard {n + 1}/{LONG_SHARDS}" for n in range(LONG_SHARDS)]
+    assert commands == [f"./inv test --strict --long --shard {n + 1}/12" for n in range(12)]
     assert not {"if", "continue-on-error"} & {*call, *job, *step}

@@ -27,7 +27,7 @@ from tools.docs.figures import (
     number,
     read_benchmarks,
 )
-from tools.runner.times import results_folder
+from tools.runner.results import results_folder
 
 PREFIX = "bench."
 # A machine is busy if other work takes more than this many cores before a benchmark begins.

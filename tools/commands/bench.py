@@ -14,7 +14,7 @@ lazy from tools.bench import bench_image as image_benchmark
 lazy from tools.bench.bench_repository import repository
 lazy from tools.bench.figures import PREFIX, measuring, record, report
 lazy from tools.docs.figures import Measured, figures_file
-lazy from tools.runner import budget, suites
+lazy from tools.runner import suites
 
 
 def bench_build(*, rounds: str = "7") -> None:
@@ -135,11 +135,6 @@ def bench_guard(*, rounds: str = "15") -> None:
 def bench_dns(*, rounds: str = "5") -> None:
     """Benchmark containers' DNS queries against dnsmasq, CoreDNS and unbound in front of a stock Consul agent."""
     _figures("dns", "unit", "host/bench_dns.py", rounds=rounds)
-
-
-def bench_test() -> None:
-    """Compare the last runs of ./inv test with its time budget, for a warm and a cold cache."""
-    budget.compare(Workspace())
 
 
 def record_figures() -> None:

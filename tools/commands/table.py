@@ -30,7 +30,6 @@ OF_CHECKOUT: Mapping[str, Command] = {
     "bench.outage": bench.bench_outage,
     "bench.repo": bench.bench_repository,
     "bench.scale": bench.bench_scale,
-    "bench.test": bench.bench_test,
     "cache": test.show_cache,
     "lint": test.lint,
     "lock": release.lock,
@@ -51,7 +50,6 @@ OF_CHECKOUT: Mapping[str, Command] = {
     "test.repeat": test.repeat_test,
     "test.repository": test.run_repository_tests,
     "test.smoke": test.run_smoke_tests,
-    "test.times": test.write_times,
     "test.unit": test.run_unit_tests,
     "test.vm": test.run_vm_tests,
 }

@@ -16,7 +16,7 @@ from consul_docker_host.settings.sources import NOTHING_GIVEN, Given
 lazy from consul_docker_host.testbed.consul_binary import VARIABLE, VERSION, consul_binary, consul_folder
 lazy from consul_docker_host.testbed.smoke import make_tars
 lazy from tools import lint as linters
-lazy from tools.runner import budget, cache, choices, goals, repeat, suites, times
+lazy from tools.runner import cache, choices, repeat, suites
 lazy from tools.runner import consul as runner
 lazy from tools.runner.choices import OF_SOURCES, Choice
 lazy from tools.runner.results import SuiteResult
@@ -59,16 +59,11 @@ def run_all_tests(  # noqa: PLR0913 - one for each option
         all=all,
         strict=strict,
     )
-    kind = budget.WHOLE if all else budget.WARM if (consul_folder() / "consul").exists() else budget.COLD
     if choice.is_flavour and (wanted := read_settings(Workspace(), settings).consul.version):
         other = f"./inv test.own {choice.settings} runs that one, and {VARIABLE} chooses a release here"
         is_same = f"{VERSION}.".startswith(f"{wanted}.")
         say(f"== these tests run Consul {VERSION}" + ("" if is_same else f", not {wanted} of consul.version; {other}"))
-    results = _test(*names, choice=choice, args=choice.args, settings=settings)
-    is_whole = choice.is_default or (all and choice.is_complete and not suite)
-    if is_whole and not suites.has_added_options():
-        not_run = sum(result.not_run for result in results)
-        budget.record(Workspace(), kind, seconds=budget.seconds_since_start(), not_run=not_run)
+    _test(*names, choice=choice, args=choice.args, settings=settings)
 
 
 def _choose_tests(*, settings: Given = NOTHING_GIVEN, **options: Any) -> tuple[tuple[str, ...], Choice]:
@@ -175,16 +170,11 @@ def _test(
     settings: Given = NOTHING_GIVEN,
 ) -> list[SuiteResult]:
     work, chosen = Workspace(), choice or Choice()
-    parts = suites.shard_parts(work, names, chosen)
-    needed = [name for name in names if parts is None or name in parts]
-    if chosen.shard:
-        say(f"== shard {chosen.shard}: {', '.join(needed) or 'nothing'}")
-    if chosen.is_flavour and (unaffected := [name for name in needed if name in OF_SOURCES]):
+    if chosen.is_flavour and (unaffected := [name for name in names if name in OF_SOURCES]):
         say(f"== {chosen.settings}: has no effect on {', '.join(unaffected)}")
-    _prepare_tests(work, needed, with_slow=not chosen.is_default, settings=settings)
-    more = {"test times": partial(goals.complaint, work)}
+    _prepare_tests(work, names, with_slow=not chosen.is_default, settings=settings)
     steps = {
-        "lint": lambda: linters.lint(work, without=suites.lacking("lint"), more=more),
+        "lint": lambda: linters.lint(work, without=suites.lacking("lint")),
         "verify": lambda: _verify_step(settings),
     }
     return suites.run_suites(names, steps=steps, choice=chosen, args=args)
@@ -236,13 +226,6 @@ def repeat_test(name: str, *, times: str = "20", load: str = "0", long: bool = F
         with _pinned_validator():
             build_into(suites.tested(work), *ALL)
     repeat.repeat(work, wanted)
-
-
-def write_times() -> None:
-    """Record the times of the last runs, by which shards are balanced, and the commits at which long tests passed."""
-    work = Workspace()
-    written = times.rewrite_times(work, suites.EVERYTHING)
-    say(f"{times.times_file(work).relative_to(work.root)}: {', '.join(written)}")
 
 
 def show_cache(*, prune: bool = False) -> None:

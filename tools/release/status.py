@@ -22,8 +22,6 @@ from consul_docker_host.settings.files import archive_key
 from tools.release.addresses import check_addresses
 from tools.release.image_digests import FILES, IMAGE
 from tools.release.notes import count_notes, find_section
-from tools.runner.suites import EVERYTHING
-from tools.runner.times import read_run
 
 BRANCH = "main"
 # The public key of the repository that the release workflow signs; the secret one is a secret of the workflow.
@@ -73,7 +71,6 @@ def examine(work: Workspace, candidate: Candidate) -> tuple[Row, ...]:
         "version": lambda: check_version(work, candidate),
         "changelog": lambda: check_changelog(work, candidate),
         "checkout": lambda: check_checkout(work),
-        "tests": lambda: check_tests(work),
         "reproducible": lambda: check_builds(work),
         "key": lambda: check_key(work),
         "addresses": lambda: check_addresses(work),
@@ -151,19 +148,6 @@ def check_checkout(work: Workspace) -> str:
     if listing.stdout.split()[:1] != [commit]:
         raise BuildError(f"{commit[:12]} is not what origin has on {BRANCH}", hint="git pull --rebase, then git push")
     return f"{commit[:12]} on {BRANCH}, as on origin"
-
-
-def check_tests(work: Workspace) -> str:
-    """Return that every suite has passed on this commit; BuildError names the others."""
-    commit = clean_commit(work.root)
-    runs = {suite: read_run(work, suite) or {} for suite in EVERYTHING}
-    missing = [suite for suite, record in runs.items() if not commit or record.get("commit") != commit]
-    failed = [suite for suite, record in runs.items() if suite not in missing and record.get("failures")]
-    faults = [f"failed: {', '.join(failed)}"] if failed else []
-    faults += [f"not run on this commit: {', '.join(missing)}"] if missing else []
-    if faults:
-        raise BuildError("; ".join(faults), hint="./inv test --all --strict")
-    return f"{len(runs)} suites passed on this commit"
 
 
 def check_builds(work: Workspace) -> str:

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from consul_docker_host.core.errors import BuildError
-from tools.runner.shards import NEXT, Shard
+from tools.runner.shards import Shard
 
 MOST_SHARDS = 99
 MOST_RETRIES = 9
@@ -47,11 +47,6 @@ class Choice:
     settings: str = ""
 
     @property
-    def is_complete(self) -> bool:
-        """Whether all tests of the short form run."""
-        return not (self.shard or self.is_long or self.is_flavour)
-
-    @property
     def args(self) -> dict[str, str]:
         """The arguments by which pytest selects the tests of each suite."""
         if self.is_flavour:
@@ -89,8 +84,6 @@ def choose(  # noqa: PLR0913 - one for each option
         names = QUICK
     if is_flavour:
         names = QUICK_FLAVOUR if quick else with_settings(names, settings, mistakes) if suite else FLAVOUR
-    if shard == str(NEXT) and (is_flavour or not long):
-        mistakes.append("--shard next: needs --long, and the default settings")
     choice = Choice(
         shard=shard_of(shard, mistakes),
         junit=junit_folder(junit, mistakes),
@@ -140,8 +133,6 @@ def shard_of(text: str, mistakes: list[str]) -> Shard | None:
     """Return the shard that K/N names."""
     if not text:
         return None
-    if text == str(NEXT):
-        return NEXT
     match = re.fullmatch(r"([0-9]{1,4})/([0-9]{1,4})", text)
     if not match:
         mistakes.append(f"--shard {text}: must be K/N, such as 2/4")

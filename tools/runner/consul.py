@@ -19,9 +19,8 @@ from consul_docker_host.testbed.consul_binary import VARIABLE, VERSION, consul_b
 from consul_docker_host.testbed.tools import remedies
 from tools.runner import suites
 from tools.runner.choices import Choice
-from tools.runner.results import NEEDS_CONSUL, Case, Outcome, SuiteResult, step_result
+from tools.runner.results import NEEDS_CONSUL, Case, Outcome, SuiteResult, results_folder, step_result
 from tools.runner.summary import conclude
-from tools.runner.times import results_folder
 from tools.runner.together import Run, run_together
 
 PAGE = "docs/concepts/consul-internals.md"

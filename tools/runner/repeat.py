@@ -17,10 +17,9 @@ from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import Workspace, write_text
 from tools.runner.load import MOST as MOST_LOAD
 from tools.runner.load import running_load
-from tools.runner.results import NOT_CALLED, Outcome, read_record
+from tools.runner.results import NOT_CALLED, Outcome, read_record, results_folder
 from tools.runner.suites import NO_TESTS, SUITE_TIMEOUT, SUITES, TESTED_VARIABLE, tested
 from tools.runner.summary import skipped_lines
-from tools.runner.times import results_folder
 
 MOST_TIMES = 1000
 USAGE_ERROR = 4  # pytest's exit code for a test that is not there

@@ -8,6 +8,7 @@ from enum import StrEnum
 from pathlib import Path
 from typing import Any
 
+from consul_docker_host.core.workspace import Workspace
 from tools.runner.shards import group_of
 
 NEEDS = "needs "
@@ -86,14 +87,6 @@ class SuiteResult:
     def is_dry(self) -> bool:
         """Whether an option of pytest kept its tests from running."""
         return any(case.reason == NOT_CALLED for case in self.cases)
-
-    def group_seconds(self) -> dict[str, float]:
-        """Return the seconds of each group of tests."""
-        seconds: dict[str, float] = {}
-        for case in self.cases:
-            if case.group:
-                seconds[case.group] = seconds.get(case.group, 0.0) + case.seconds
-        return seconds
 
 
 def needs_reason(needs: Iterable[str]) -> str:
@@ -188,3 +181,8 @@ def after_retry(cases: Iterable[Case], retried: Iterable[Case]) -> tuple[Case, .
         else:
             merged.append(case)
     return (*merged, *again.values())
+
+
+def results_folder(work: Workspace) -> Path:
+    """Return where the last run of each suite is recorded."""
+    return work.build / "results"

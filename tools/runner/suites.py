@@ -10,7 +10,6 @@ from functools import partial
 from pathlib import Path
 
 from consul_docker_host.acceptance.report import report_file
-from consul_docker_host.core.checkout import clean_commit
 from consul_docker_host.core.errors import BuildError, Mistakes
 from consul_docker_host.core.report import say
 from consul_docker_host.core.run import follow
@@ -29,13 +28,12 @@ from tools.runner.results import (
     first_line,
     needs_reason,
     read_record,
+    results_folder,
     step_result,
 )
 from tools.runner.scratch import in_memory
-from tools.runner.shards import NEXT, Part, file_of, flavour_times, next_parts, parts_of
 from tools.runner.summary import conclude
-from tools.runner.times import passed_groups, read_times, results_folder, save_long_run, save_run, times_file
-from tools.runner.together import Run, longest_first, run_together
+from tools.runner.together import Run, run_together
 
 # Ends a suite that hangs. None takes as long in its long form.
 SUITE_TIMEOUT = 4 * 3600.0
@@ -101,6 +99,8 @@ SUITES = {
     )
 }
 ALL = tuple(SUITES)
+# These start first, because a long suite that started last would run alone at the end.
+LONGEST = ("install", "unit", "vm", "deploy", "image")
 # What `./inv test --all` runs: two steps without pytest, then the suites.
 EVERYTHING = ("lint", "verify", *ALL)
 
@@ -199,7 +199,6 @@ def run_suite(
     *,
     choice: Choice | None = None,
     args: str = "",
-    part: Part | None = None,
     log: Path | None = None,
 ) -> SuiteResult:
     """Run one suite and return its tests; groups with a failure are run again as often as ``choice`` allows.
@@ -218,23 +217,19 @@ def run_suite(
     folder.mkdir(parents=True, exist_ok=True)
     report, second = report_file(choice.junit or folder, suite.name), folder / f"{suite.name}.retry.xml"
 
-    def attempt(groups: Part | None, xml: Path) -> tuple[Case, ...]:
-        more = []
-        if groups:
-            groups.write(folder / f"{suite.name}.part.json")
-            more += [f"--part={folder / f'{suite.name}.part.json'}"]
+    def attempt(more: list[str], xml: Path) -> tuple[Case, ...]:
         xml.unlink(missing_ok=True)
         if choice.junit:
             more += [f"--junitxml={xml}", "-o", f"junit_suite_name={suite.name}", "-o", "junit_family=xunit1"]
-        return recorded(work, suite, [*argv, *more], choice=choice, may_be_empty=part is not None, log=log)
+        return recorded(work, suite, [*argv, *more], choice=choice, may_be_empty=bool(choice.shard), log=log)
 
-    cases = attempt(part, report)
+    cases = attempt([f"--shard={choice.shard}"] if choice.shard else [], report)
     for number in range(1, choice.retries + 1):
         failed = frozenset(case.group for case in cases if case.outcome.is_bad and case.group)
         if not failed:
             break
         print_or_log(log, f"== {suite.name}: retry {number} of {choice.retries}: {', '.join(sorted(failed))}")
-        cases = after_retry(cases, attempt(Part(number=1, own=failed, others=frozenset(), holders=(0,)), second))
+        cases = after_retry(cases, attempt([f"--group={group}" for group in sorted(failed)], second))
         if report.exists() and second.exists():
             merge_retry(report, second)
     return SuiteResult(suite=suite.name, cases=cases, seconds=time.monotonic() - begin)
@@ -324,35 +319,22 @@ def run_suites(
     further arguments by suite.
     """
     work, choice, given = Workspace(), choice or Choice(), args or {}
-    parts = shard_parts(work, names, choice)
-    wanted = [name for name in names if parts is None or name in parts]
+    # The first shard has the steps.
+    wanted = [name for name in names if name in SUITES or not choice.shard or choice.shard.number == 1]
     together = min(choice.at_once, max(1, len(set(wanted) & set(SUITES))))
     choice = replace(choice, at_once=together)
     begin, results = time.monotonic(), {}
-    commit = clean_commit(work.root) if choice.is_long else ""
     if choice.junit:
         for name in wanted:
             report_file(choice.junit, name).unlink(missing_ok=True)
-    for result in results_of(work, wanted, steps or {}, choice, given, parts):
+    for result in results_of(work, wanted, steps or {}, choice, given):
         results[result.suite] = result
         # pytest's own report counts a test as passed if it was only set up.
         if choice.junit and (result.is_dry or not report_file(choice.junit, result.suite).exists()):
             write_junit(choice.junit, result)
-        has_run = any(case.outcome is not Outcome.skipped for case in result.cases)
-        if result.is_dry or not has_run or given.get(result.suite, "").strip() or has_added_options():
-            continue
-        if choice.is_long and not choice.is_flavour:
-            save_long_run(work, result, commit=commit)
-        elif choice.is_complete and not result.not_run:
-            save_run(work, result, at_once=choice.at_once)
     ordered = [results[name] for name in wanted]
     conclude(ordered, choice, seconds=time.monotonic() - begin)
     return ordered
-
-
-def has_added_options() -> bool:
-    """Return whether pytest gets options from the environment. They may leave out tests, so no times are recorded."""
-    return bool(os.environ.get("PYTEST_ADDOPTS", "").strip())
 
 
 def results_of(
@@ -361,7 +343,6 @@ def results_of(
     steps: Mapping[str, Step],
     choice: Choice,
     args: Mapping[str, str],
-    parts: Mapping[str, Part] | None,
 ) -> Iterator[SuiteResult]:
     """Run the steps one after the other, then the suites, and yield each result as soon as it is there."""
     for name in [name for name in names if name in steps]:
@@ -371,8 +352,7 @@ def results_of(
         yield replace(result, cases=result.cases + left_out(name, "some checks"))
 
     def run(name: str, log: Path | None = None) -> SuiteResult:
-        part = parts[name] if parts is not None else None
-        return run_suite(work, SUITES[name], choice=choice, args=args.get(name, ""), part=part, log=log)
+        return run_suite(work, SUITES[name], choice=choice, args=args.get(name, ""), log=log)
 
     suites = [name for name in names if name not in steps]
     if choice.at_once == 1:
@@ -380,7 +360,6 @@ def results_of(
         return
     folder = results_folder(work)
     folder.mkdir(parents=True, exist_ok=True)
-    times = read_times(work, is_long=choice.is_long) if times_file(work).exists() else {}
     yield from run_together(
         [
             Run(
@@ -390,32 +369,7 @@ def results_of(
                 record=record_file(work, name),
                 emulating=SUITES[name].emulating,
             )
-            for name in longest_first(suites, times, workers_of_suites(at_once=choice.at_once))
+            for name in sorted(suites, key=lambda name: [*LONGEST, name].index(name))
         ],
         at_once=choice.at_once,
     )
-
-
-def workers_of_suites(*, at_once: int = 1) -> dict[str, int]:
-    """Return how many groups of each suite run at a time on two cores."""
-    return {suite.name: suite.processes(is_alone=at_once == 1) for suite in SUITES.values()}
-
-
-def shard_parts(work: Workspace, names: Sequence[str], choice: Choice) -> dict[str, Part] | None:
-    """Return what the chosen shard has of each suite; None without a shard."""
-    if choice.shard is None:
-        return None
-    if choice.is_flavour:
-        return parts_of(choice.shard, {**read_times(work), **flavour_times()}, {}, names)
-    times = read_times(work, is_long=choice.is_long)
-    if choice.shard != NEXT:
-        return parts_of(choice.shard, times, workers_of_suites(), names)
-    for name in set(names) & set(SUITES):
-        known = {file_of(group) for group in times.setdefault(name, {})}
-        files = (path for folder in SUITES[name].folders for path in (work.root / "tests" / folder).rglob("test_*.py"))
-        times[name] |= dict.fromkeys({str(path.relative_to(work.root)) for path in files} - known, 0.0)
-    passed = passed_groups(work)
-    due = [(name, group) for name in names for group in sorted(times.get(name, {})) if group not in passed]
-    if not due:
-        raise BuildError("--shard next: every group has a recorded pass", hint="to repeat them, use --shard K/N")
-    return next_parts(due, times, workers_of_suites())

@@ -5,7 +5,7 @@ shows how many tests have ended.
 """
 
 import time
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
 from dataclasses import dataclass
 from pathlib import Path
@@ -36,13 +36,6 @@ class Run:
         cases = [case for case in read_record(self.record, self.suite) if not case.reason.startswith("did not")]
         failed = sum(case.outcome.is_bad for case in cases)
         return f"{self.suite} {len(cases)}" + (f" ({failed} failed)" if failed else "")
-
-
-def longest_first(
-    names: Sequence[str], times: Mapping[str, Mapping[str, float]], workers: Mapping[str, int]
-) -> list[str]:
-    """Return the suites in the order in which they start: a long one that started last would run alone at the end."""
-    return sorted(names, key=lambda name: -sum(times.get(name, {}).values()) / max(workers.get(name, 1), 1))
 
 
 def next_run(waiting: Sequence[Run], running: Collection[Run]) -> Run | None:

@@ -17,7 +17,7 @@ HELP = {
     "quick": "run lint, unit and package tests (with settings: verify), and one installation on Debian 13",
     "all": "run every suite, virtual machines and images included",
     "strict": "fail if a test cannot run because this machine lacks a tool",
-    "shard": "K/N: the K-th of N parts of about the same time; or next: an hour of long tests without a recorded pass",
+    "shard": "K/N: the K-th of N parts of each suite",
     "junit": "directory for JUnit reports, one file for each suite",
     "at_once": "number of suites that run in parallel, from 1 to 8; default: 2, or 1 with --long or --shard",
     "retries": "how often a failed test is retried, from 0 to 9",

@@ -11,9 +11,8 @@ from consul_docker_host.core.workspace import ROOT, Workspace
 from consul_docker_host.settings.sources import Given
 from consul_docker_host.testbed.consul_binary import VERSION
 from tools.commands import test as commands
-from tools.runner import budget, cache, repeat, suites, times
+from tools.runner import cache, repeat, suites
 from tools.runner.choices import Choice
-from tools.runner.shards import Shard
 
 
 @pytest.fixture
@@ -38,7 +37,6 @@ def done(monkeypatch: pytest.MonkeyPatch) -> list[Any]:
 
     monkeypatch.delenv("PYTEST_ADDOPTS", raising=False)
     monkeypatch.setattr(suites, "install_tools", install_tools)
-    monkeypatch.setattr(budget, "record", lambda _, kind, **__: found.append(("record", kind)))
     monkeypatch.setattr(suites, "run_suites", run_suites)
     monkeypatch.setattr(commands, "build_into", lambda work, *_, **__: found.append(("build", work.dist.name)))
     monkeypatch.setattr("tools.lint.lint", lambda _, **__: {"mypy": "refused"})
@@ -76,7 +74,6 @@ def test_all_tests_run_even_where_lint_and_verify_fail(
         ("prepare", suites.EVERYTHING),
         ("build", "tested"),
         ("run", suites.EVERYTHING, errors, Choice(at_once=2), {}),
-        ("record", "whole"),
     ]
     assert "lintian: refused" in capsys.readouterr().out
 
@@ -104,18 +101,6 @@ def test_a_quick_run_installs_one_host(done: list[Any]) -> None:
     (_, names, errors, choice, args) = done[2]
     assert (names, list(errors), choice.is_quick) == (("lint", "unit", "package", "install"), ["lint"], True)
     assert args["install"].startswith("tests/install/test_host.py ")
-
-
-def test_a_shard_prepares_its_own_suites_alone(done: list[Any], capsys: pytest.CaptureFixture[str]) -> None:
-    prepared: list[str] = []
-    for number in (1, 2, 3, 4):
-        done.clear()
-        commands.run_all_tests(shard=f"{number}/4")
-        assert f"== shard {number}/4: {', '.join(done[0][1])}" in capsys.readouterr().out
-        assert done[0][1] != suites.EVERYTHING
-        assert done[-1][3].shard == Shard(number=number, count=4)
-        prepared += done[0][1]
-    assert set(prepared) == set(suites.EVERYTHING)
 
 
 def test_every_judge_is_asked_about_both_backends_packages(done: list[Any], monkeypatch: pytest.MonkeyPatch) -> None:
@@ -147,12 +132,6 @@ def test_a_case_is_repeated_on_what_was_built(done: list[Any], monkeypatch: pyte
     assert done == [("prepare", ("vm",)), ("build", "tested"), ("tests/vm/test_boot.py", 5, 2)]
 
 
-def test_times_are_written_for_every_suite(monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]) -> None:
-    monkeypatch.setattr(times, "rewrite_times", lambda _, names: names)
-    commands.write_times()
-    assert capsys.readouterr().out == f"tests/times.toml: {', '.join(suites.EVERYTHING)}\n"
-
-
 def test_the_cache_is_listed_unless_it_is_to_be_pruned(monkeypatch: pytest.MonkeyPatch) -> None:
     asked: list[bool] = []
     monkeypatch.setattr(cache, "show", lambda _, *, prune: asked.append(prune))
@@ -175,7 +154,7 @@ def test_a_flavour_is_validated_and_installed_with_its_own_settings(done: list[A
     commands.run_all_tests(settings=given)
     assert done[1] == ("build", "tested")
     _, names, _, choice, args = done[2]
-    assert (names, choice.is_flavour, choice.is_complete) == (("verify", "install", "deploy", "vm"), True, False)
+    assert (names, choice.is_flavour) == (("verify", "install", "deploy", "vm"), True)
     assert {name: value.split()[0] for name, value in args.items()} == {
         name: f"tests/{name}/test_flavour.py" for name in ("install", "deploy", "vm")
     }
@@ -217,17 +196,3 @@ def test_a_flavour_with_a_version_is_told_which_consul_the_suites_run(done, caps
     commands.run_all_tests(settings=Given(pairs=("consul.version=1.15",)))
     said = f"Consul {VERSION}, not 1.15 of consul.version; ./inv test.own --set consul.version=1.15 runs that one"
     assert said in capsys.readouterr().out
-
-
-def test_the_shards_of_a_flavour_have_each_of_its_tests_once(done):
-    groups = []
-    for number in (1, 2, 3, 4):
-        commands.run_all_tests(settings=Given(version="1.0.0"), shard=f"{number}/4")
-        parts = suites.shard_parts(Workspace(), done[-1][1], done[-1][3])
-        assert parts
-        groups += [group for part in parts.values() for group in part.own]
-    assert len(groups) == len(set(groups))
-    assert {group.split()[-1] for group in groups} == {
-        "verify",
-        *(f"tests/{name}/test_flavour.py" for name in ("install", "deploy", "vm")),
-    }

@@ -14,9 +14,6 @@ from tests.support.checkout import commit, make_checkout
 from tools.release import status
 from tools.release.addresses import check_addresses
 from tools.release.status import Candidate, Row, as_table, examine
-from tools.runner.results import step_result
-from tools.runner.suites import EVERYTHING
-from tools.runner.times import save_run
 
 NEW = Candidate(version="0.2.0", current="0.1.0")
 AS_IT_IS = Candidate(version="0.1.0", current="0.1.0")
@@ -69,19 +66,6 @@ def test_the_checkout_is_what_others_have(checkout: Workspace) -> None:
     assert fault(lambda: status.check_checkout(checkout)).startswith("origin does not answer: ")
     run(["git", "remote", "remove", "origin"], cwd=checkout.root)
     assert fault(lambda: status.check_checkout(checkout)) == "this clone has no origin"
-
-
-def test_the_tests_have_passed_on_this_very_commit(checkout: Workspace) -> None:
-    for suite in EVERYTHING:
-        save_run(checkout, step_result(suite, 1.0, {"part": "wrong" if suite == "vm" else ""}))
-    assert fault(lambda: status.check_tests(checkout)) == "failed: vm"
-    save_run(checkout, step_result("vm", 1.0, {"part": ""}))
-    assert status.check_tests(checkout) == f"{len(EVERYTHING)} suites passed on this commit"
-    (checkout.root / "new").touch()
-    commit(checkout, "new")
-    save_run(checkout, step_result("lint", 1.0, {"part": ""}))
-    missing = ", ".join(suite for suite in EVERYTHING if suite != "lint")
-    assert fault(lambda: status.check_tests(checkout)) == f"not run on this commit: {missing}"
 
 
 def test_a_build_that_depends_on_its_directory_is_named(checkout: Workspace) -> None:

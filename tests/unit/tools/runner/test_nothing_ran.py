@@ -4,7 +4,7 @@ import pytest
 
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.workspace import ROOT, Workspace
-from tools.runner import repeat, suites, times
+from tools.runner import repeat, suites
 from tools.runner.choices import Choice
 from tools.runner.summary import NOTHING_RAN
 
@@ -42,7 +42,6 @@ def test_an_option_that_runs_no_test_fails_the_run_although_lint_has_passed(proj
     choice = Choice(junit=project.root)
     with pytest.raises(BuildError, match=NOTHING_RAN):
         suites.run_suites(["lint", "unit"], steps={"lint": lambda: {"mypy": ""}}, choice=choice)
-    assert times.read_run(project, "unit") is None
     assert 'skipped="1"' in (project.root / "TEST-unit.xml").read_text()
 
 
@@ -55,19 +54,10 @@ def test_a_collection_names_what_its_tests_would_lack(project, monkeypatch, caps
 
 
 @pytest.mark.slow
-def test_a_run_of_skipped_tests_fails_and_is_not_recorded(project):
+def test_a_run_of_skipped_tests_fails(project):
     write_tests(project, SKIPPED)
     with pytest.raises(BuildError, match="no test could run"):
         suites.run_suites(["unit"])
-    assert times.read_run(project, "unit") is None
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize(("options", "is_recorded"), [("", True), ("-k good", False)])
-def test_times_are_recorded_unless_the_environment_may_select_tests(project, monkeypatch, options, is_recorded):
-    monkeypatch.setenv("PYTEST_ADDOPTS", options)
-    suites.run_suites(["unit"])
-    assert bool(times.read_run(project, "unit")) is is_recorded
 
 
 @pytest.mark.slow
