@@ -1,5 +1,6 @@
 #!/bin/sh
 # Part of preinst and prerm: see save-own-files.sh.
+# shellcheck disable=SC2154 # each script sets it
 
 # list_conffiles PACKAGE: print "MD5 PATH" for each
 list_conffiles() {
@@ -16,4 +17,5 @@ packaged_digests() {
     owner=$(dpkg-query --search /etc/consul-docker-host/container.env 2>/dev/null) || return 0
     list_conffiles "${owner%%:*}"
     dpkg-query --control-show "${owner%%:*}" md5sums 2>/dev/null | sed 's|  | /|'
+    cut -d ' ' -f 2- "$root/var/lib/consul-docker-host/overlay.removed" 2>/dev/null || :
 }
