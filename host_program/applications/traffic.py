@@ -67,7 +67,7 @@ def _agent(application: Application) -> draining.Node:
     end = time.monotonic() + WAIT_SECONDS * timeout_factor()
     while True:
         try:
-            return draining.look(application.host)
+            return draining.read_node(application.host)
         except Failure:  # noqa: PERF203 - each round is a request
             if time.monotonic() > end or not systemd.is_up(application.host.built_in.consul_unit):
                 raise

@@ -9,8 +9,8 @@ import time
 
 from host_program.health.checks import Line, worst
 from host_program.health.examination import examine
+from host_program.health.facts import Facts
 from host_program.health.finding import BROKEN, OK, STARTING, STOPPING, WARN, with_code
-from host_program.health.probes import Facts
 from host_program.settings import Host
 from host_program.system import output
 from host_program.system.output import Failure

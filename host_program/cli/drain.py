@@ -25,7 +25,7 @@ HAND_OVER_SECONDS = 10.0
 def drain(host: Host, *, containers: Sequence[str] = (), yes: bool = False, json: bool = False) -> int:
     """Begin the maintenance, and return when consumers have had DRAIN_SECONDS to notice it."""
     store.require_root(host, "drain")
-    node = draining.look(host)
+    node = draining.read_node(host)
     services = draining.services_of(node, containers) if containers else sorted(node.services)
     targets = services if containers else [""]
     last = draining.last_instances(node, services)
@@ -56,7 +56,7 @@ def drain(host: Host, *, containers: Sequence[str] = (), yes: bool = False, json
 def undrain(host: Host, *, containers: Sequence[str] = (), json: bool = False) -> int:
     """End our maintenance of these containers, or else all of it, and return when the catalogue shows that."""
     store.require_root(host, "undrain")
-    node = draining.look(host)
+    node = draining.read_node(host)
     chosen = draining.services_of(node, containers) if containers else None
     found = maintenance.read(host, node.place)
     ours = [each for each in found if each.is_ours and (chosen is None or each.service in chosen)]

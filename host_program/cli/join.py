@@ -11,8 +11,8 @@ from host_program.cli.commands import USAGE
 from host_program.cluster import activate, create, enrol, join_token, peers, preconditions, renewal, store
 from host_program.cluster.join_token import PREFIX, SIZE_LIMIT, JoinToken
 from host_program.health.checks import Line, walk
+from host_program.health.facts import gather
 from host_program.health.finding import OK, WARN
-from host_program.health.probes import gather
 from host_program.settings import Host, membership
 from host_program.settings.values import shown
 from host_program.system.output import PROGRAM, Failure, say, shorten

@@ -19,7 +19,7 @@ from host_program.system.systemd import DNSMASQ
 
 def main(host: Host, *, json: bool = False, brief: bool = False) -> int:
     """Print the plan as text, as JSON, or in a few lines for a package manager's output."""
-    facts = survey.look(host)
+    facts = survey.survey_host(host)
     plan = adoption.make(facts)
     if brief:
         output.say(*as_brief(plan))

@@ -15,8 +15,8 @@ from host_program.consul.api import Answer
 from host_program.containers import docker_dns, podman_dns
 from host_program.dns import plan as dns_plan
 from host_program.health.checks import CHECKS
+from host_program.health.facts import gather
 from host_program.health.finding import OK
-from host_program.health.probes import gather
 from host_program.settings import FILE, Host
 from host_program.system import dns_client, output, systemd
 from host_program.system.process import run

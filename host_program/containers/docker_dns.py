@@ -152,7 +152,7 @@ def _invocation() -> str:
 def _blocked(host: Host) -> Blocked:
     from host_program.firewall.trace import drops  # noqa: PLC0415 - reading all rules takes longer than the other commands
 
-    return drops.look(host, is_host_answered=True, are_containers_answered=False, container="").containers
+    return drops.probe_firewall(host, is_host_answered=True, are_containers_answered=False, container="").containers
 
 
 def changes(host: Host) -> Iterator[Change]:

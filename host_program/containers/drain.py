@@ -42,7 +42,7 @@ class Node(NamedTuple):
         return value if isinstance(value, list) else None
 
 
-def look(host: Host) -> Node:
+def read_node(host: Host) -> Node:
     """Ask the agent; raise Failure if it does not describe itself."""
     place = api.find(host)
     itself, services = (api.require(api.ask(host, path, at=place)) for path in ("agent/self", "agent/services"))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from host_program.health.probes import Facts
+from host_program.health.facts import Facts
 
 # The end of each gauge's name, and what it is.
 MEANINGS = {

@@ -69,13 +69,13 @@ class Facts(NamedTuple):
         return [name for name in unit_names if name in self.units and self.units[name].active == "active"]
 
 
-def look(host: Host) -> Facts:
+def survey_host(host: Host) -> Facts:
     """Find out everything, in parallel."""
     units_future = start_thread(
         lambda: systemd.show(host.built_in.consul_unit, DNSMASQ, REGISTRATOR, *FIREWALLS, *ENGINES)
     )
     listeners_future = start_thread(lambda: ports.on_port_53(host))
-    network_future = start_thread(lambda: network.look(host))
+    network_future = start_thread(lambda: network.probe_network(host))
     resolver_future = start_thread(lambda: dns_plan.observe_resolver(host))
     upstreams_future = start_thread(lambda: _upstreams(host, network_future.result()))
     guard_future = start_thread(lambda: firewall_plan.make(host))

@@ -17,6 +17,7 @@ DOCKER = "docker.service"
 # The snap of Docker has a unit, a command and a configuration file of its own.
 SNAP_DOCKER = "snap.docker.dockerd.service"
 REGISTRATOR = "consul-docker-host-registrator.service"
+BACKUP, BACKUP_TIMER = "consul-docker-host-backup.service", "consul-docker-host-backup.timer"
 GUARD = "consul-docker-host-guard.service"
 PROPERTIES = (
     "Id",

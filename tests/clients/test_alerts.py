@@ -12,8 +12,8 @@ from host_program.cli.check import as_prometheus
 from host_program.consul.api import Answer
 from host_program.health import metrics
 from host_program.health.checks import Line
+from host_program.health.checks.certificates import Certificate
 from host_program.health.finding import ok
-from host_program.health.probes.certificates import Certificate
 from host_program.health.probes.consul import Agent
 from host_program.health.probes.node import Node
 from host_program.health.probes.servers import Servers

@@ -179,7 +179,7 @@ def journalctl(*argv: str, **_: object) -> Done:
 def test_no_user_writes_the_complaint_of_a_program(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(journal, "run", journalctl)
     failing = Unit("consul.service", load="loaded", active="failed")
-    assert journal.look({failing.name: failing}) == {failing.name: "error: port 8500 is taken"}
+    assert journal.probe_journal({failing.name: failing}) == {failing.name: "error: port 8500 is taken"}
 
 
 @pytest.fixture

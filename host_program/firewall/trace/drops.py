@@ -44,7 +44,7 @@ class Rules(NamedTuple):
     nft: nft_rules.Ruleset
 
 
-def look(host: Host, *, is_host_answered: bool, are_containers_answered: bool, container: str) -> Firewall:
+def probe_firewall(host: Host, *, is_host_answered: bool, are_containers_answered: bool, container: str) -> Firewall:
     """Look for the rules that drop what gets no answer; ``container`` is the address of such a container."""
     rules = read_rules(host)
     ports = (("udp", 53), ("tcp", host.built_in.http_port))

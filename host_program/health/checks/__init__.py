@@ -4,11 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 from importlib import import_module
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from host_program.health.finding import BROKEN, OK, STATES, Finding
 from host_program.health.items import NAMES
-from host_program.health.probes import Facts
+
+if TYPE_CHECKING:
+    from host_program.health.facts import Facts
 
 CHECKS: dict[str, Callable[[Facts], Iterable[Finding]]] = {
     name: import_module(f"{__name__}.{name}").check for name in NAMES

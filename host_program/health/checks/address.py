@@ -3,10 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from typing import TYPE_CHECKING
 
 from host_program.health.finding import Finding, broken, ok, warn
-from host_program.health.probes import Facts
 from host_program.health.probes.network import Network
+
+if TYPE_CHECKING:
+    from host_program.health.facts import Facts
 
 
 def conflict(address: str, network: Network) -> Finding | None:

@@ -4,16 +4,19 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterator
+from typing import TYPE_CHECKING
 
 from host_program.consul import access, discovery, private_api
 from host_program.consul.api import FAILING, UNREADABLE, Answer, ask, with_reason
 from host_program.consul.config import endpoints
 from host_program.health.checks import consul
 from host_program.health.finding import OK, Finding, broken, ok, timed_out, warn
-from host_program.health.probes import Facts
 from host_program.settings import FILE, OTHER_REGISTRAR, SET, UNSET, WRONG, Host, former
 from host_program.system import systemd
 from host_program.system.output import PROGRAM
+
+if TYPE_CHECKING:
+    from host_program.health.facts import Facts
 
 
 def check(facts: Facts) -> Iterator[Finding]:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from typing import TYPE_CHECKING
 
 from host_program.consul import access, admission, advertise, own_address, private_api, releases, version
 from host_program.consul.admin import blocked_units, subcommands
@@ -13,11 +14,14 @@ from host_program.consul.stored import identity
 from host_program.health import codes
 from host_program.health.checks import reasons
 from host_program.health.finding import BROKEN, OK, STARTING, WARN, Finding, broken, coded, ok, starting, stopping, warn
-from host_program.health.probes import Facts, join
+from host_program.health.probes import join
 from host_program.health.probes.join import JoinError
 from host_program.settings import APPLY, SET, membership
 from host_program.system.output import PROGRAM, shorten
 from host_program.system.process_table import Process
+
+if TYPE_CHECKING:
+    from host_program.health.facts import Facts
 
 INSTALL = "install consul from HashiCorp's repository"
 UPGRADE = f"upgrade {PROGRAM}, or report this line with the output of: consul version"

@@ -2,18 +2,101 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+import socket
+from collections.abc import Iterator, Sequence
+from concurrent.futures import Future
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from host_program import state
+from host_program.dns import resolv_conf
+from host_program.firewall.trace.result import Blocked
 from host_program.health import postponed
 from host_program.health.checks.guard import allow
+from host_program.health.checks.registrator import Target
 from host_program.health.finding import Finding, broken, ok, warn
-from host_program.health.probes import Facts
-from host_program.health.probes.docker import Asked
-from host_program.health.probes.reach import Reach
-from host_program.settings import APPLY
+from host_program.health.probes.docker import Asked, Docker, has_ended
+from host_program.settings import APPLY, Host, is_address
+from host_program.system import dns_client, netns
+from host_program.system.files import read_text
 from host_program.system.http import with_port
 from host_program.system.output import shorten
+from host_program.system.process import timeout_factor
+from host_program.system.sockets import is_local
+from host_program.system.threads import for_each, start_thread
+
+if TYPE_CHECKING:
+    from host_program.health.facts import Facts
+
+# Longer than the first repetition of a lost SYN.
+CONNECT_SECONDS = 1.5
+# The container can write to the file.
+RESOLV_CONF_LIMIT = 65536
+AT_ONCE = 25
+SECONDS = 5.0
+
+
+class Reach(NamedTuple):
+    """The service that was tried; a container that does not reach it although the host does, and the rule for that."""
+
+    target: Target
+    cut_off: str = ""
+    blocked: Blocked = Blocked()
+
+
+def probe_reach(host: Host, asked: Sequence[Asked], targets: Sequence[Target]) -> Reach | None:
+    """Try one service from each container; None if there is none that the host itself reaches."""
+    target = next((each for each in targets if is_local(each.address)), None)
+    if target is None or not asked or host.root:
+        return None
+
+    def connects() -> bool:
+        try:
+            socket.create_connection((target.address, target.port), CONNECT_SECONDS * timeout_factor()).close()
+        except OSError:
+            return False
+        return True
+
+    def start(container: Asked) -> Future[bool | None]:
+        return start_thread(lambda: netns.inside(f"/proc/{container.process}/ns/net", connects))
+
+    tried = [(container, start(container)) for container in asked]
+    failed = next((container for container, result in tried if result.result() is False), None)
+    if failed is None:
+        return Reach(target)
+    if not connects() or has_ended(failed.name, failed.process):
+        return None
+    from host_program.firewall.trace import drops  # noqa: PLC0415 - a healthy host does not need it
+
+    return Reach(target, failed.name, drops.look_at_service(host, failed.address, target.address, target.port))
+
+
+def probe_resolving(host: Host, engine: Docker, name: str) -> tuple[str, ...]:
+    """Return the containers that do not find a name that the host finds; a site's server may forward to Consul."""
+    failing: list[str] = []
+
+    def test(container: dict[str, Any]) -> None:
+        replies = (dns_client.resolve(server, 53, name) for server in _servers(host, container))
+        network = host.path(f"/proc/{container['State']['Pid']}/ns/net")
+        is_found = netns.inside(network, lambda: next((each.is_known for each in replies if each), False))
+        # The container may have ended meanwhile.
+        if is_found is False and netns.inside(network, lambda: True):
+            failing.append(str(container["Name"]).lstrip("/"))
+
+    for_each(test, [each for each in engine.described if _servers(host, each)], at_once=AT_ONCE, seconds=SECONDS)
+    return tuple(sorted(failing))
+
+
+def _servers(host: Host, container: dict[str, Any]) -> list[str]:
+    """Return the name servers that Docker has chosen for a container; none if ours is among them.
+
+    This reads the file that Docker wrote for the container, because the container's own /etc/resolv.conf may be a pipe
+    or a link into the host. In a user-defined network, Docker's own server names ours in a comment of that file.
+    """
+    mounted = (each.get("Destination") for each in container.get("Mounts") or ())
+    if container.get("HostConfig", {}).get("Dns") or "/etc/resolv.conf" in mounted:
+        return []
+    text = read_text(host.path(str(container.get("ResolvConfPath") or "")), RESOLV_CONF_LIMIT)
+    return [] if host.built_in.address in text else list(filter(is_address, resolv_conf.servers(text)))[:3]
 
 
 def check(facts: Facts) -> Iterator[Finding]:

@@ -5,11 +5,14 @@ from __future__ import annotations
 import os
 from collections.abc import Iterator
 from shlex import quote
+from typing import TYPE_CHECKING
 
 from host_program import state
 from host_program.health.finding import Finding, warn
-from host_program.health.probes import Facts
 from host_program.settings import APPLY
+
+if TYPE_CHECKING:
+    from host_program.health.facts import Facts
 
 
 def check(facts: Facts) -> Iterator[Finding]:

@@ -2,13 +2,70 @@
 
 from __future__ import annotations
 
+import contextlib
+import re
 from collections.abc import Iterator
 from shlex import quote
+from typing import TYPE_CHECKING, NamedTuple
 
+from host_program.containers import docker_dns, large_logs
 from host_program.health.finding import Finding, warn
-from host_program.health.probes import Facts
-from host_program.health.probes.disk import FullDisk
+from host_program.health.probes.docker import Engine
+from host_program.settings import Host
+from host_program.system import disks, json_files
 from host_program.system.disks import in_units
+from host_program.system.files import read_text
+from host_program.system.output import Failure
+
+if TYPE_CHECKING:
+    from host_program.health.facts import Facts
+
+_CONTAINERD_FILE = "/etc/containerd/config.toml"
+
+
+class FullDisk(NamedTuple):
+    """A nearly full disk, the directory of each program that uses it, and a large log on it."""
+
+    disk: disks.Disk
+    mount_point: str
+    users: dict[str, str]
+    log: large_logs.Log | None
+
+
+def probe_disk(host: Host, engine: Engine, consul_directory: str) -> tuple[FullDisk, ...]:
+    """Return each nearly full disk once."""
+    data_root = engine.data_root or _configured_data_root(host)
+    directories = {
+        "Podman" if engine.is_podman and engine.data_root else "Docker": data_root,
+        "Docker's images": _containerd_root(host) if engine.has_containerd_store else "",
+        "Consul": consul_directory,
+    }
+    found: dict[int, FullDisk] = {}
+    for user, directory in directories.items():
+        disk = disks.measure(host.path(directory)) if directory else None
+        if disk is None or not (disk.lacks_space or disk.lacks_inodes):
+            continue
+        if disk.device not in found:
+            log = large_logs.find(host, data_root) if directory == data_root and disk.lacks_space else None
+            found[disk.device] = FullDisk(disk, disks.mount_point(host.path(directory)), {}, log)
+        found[disk.device].users[user] = directory
+    return tuple(found.values())
+
+
+def _configured_data_root(host: Host) -> str:
+    """Return the directory of a Docker that does not answer."""
+    file = docker_dns.find_file(host)
+    with contextlib.suppress(Failure):
+        if given := json_files.read_object(host.root, file).get("data-root"):
+            return str(given)
+    return "/var/snap/docker/common/var-lib-docker" if file == docker_dns.SNAP_FILE else "/var/lib/docker"
+
+
+def _containerd_root(host: Host) -> str:
+    """Return where containerd stores images; Docker's data-root does not move them."""
+    before_tables = re.split(r"(?m)^\s*\[", read_text(host.path(_CONTAINERD_FILE)))[0]
+    given = re.search(r"""(?m)^\s*root\s*=\s*["'](/[^"'\n]*)""", before_tables)
+    return given[1] if given else "/var/lib/containerd"
 
 
 def check(facts: Facts) -> Iterator[Finding]:

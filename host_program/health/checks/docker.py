@@ -4,15 +4,18 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from typing import TYPE_CHECKING
 
 from host_program import state
 from host_program.health import postponed
 from host_program.health.checks import reasons
 from host_program.health.finding import Finding, broken, coded, ok, warn
-from host_program.health.probes import Facts
 from host_program.settings import APPLY
 from host_program.system.output import shorten
 from host_program.system.systemd import DOCKER, SNAP_DOCKER, Unit
+
+if TYPE_CHECKING:
+    from host_program.health.facts import Facts
 
 # Debian 11 and 12 have it.
 OLDEST = (20, 10, 0)

@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from typing import TYPE_CHECKING
 
 from host_program.health.checks.reasons import with_complaint
 from host_program.health.finding import Finding, broken, ok, warn
-from host_program.health.probes import Facts
 from host_program.health.probes.network import Guard
 from host_program.settings import FILE, SET, Host
 from host_program.system import systemd
+
+if TYPE_CHECKING:
+    from host_program.health.facts import Facts
 
 RESTART = "systemctl restart consul-docker-host-guard"
 # What a part of the table that is missing leaves open, and to whom.

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from typing import TYPE_CHECKING
 
 from host_program.consul import admission
 from host_program.consul.config.agent_config import without_secrets
@@ -11,10 +12,13 @@ from host_program.consul.stored import data
 from host_program.health.checks import consul, reasons
 from host_program.health.checks.servers import counted
 from host_program.health.finding import STARTING, Finding, broken, ok, starting, warn
-from host_program.health.probes import Facts, join
+from host_program.health.probes import join
 from host_program.health.probes.consul import is_server
 from host_program.health.probes.join import JoinError
 from host_program.settings import SET, UNSET, Host
+
+if TYPE_CHECKING:
+    from host_program.health.facts import Facts
 
 # A server that waits for others cannot know whether they are late or do not exist.
 FORMING_SECONDS = 300

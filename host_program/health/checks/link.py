@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from typing import TYPE_CHECKING
 
 from host_program.health.finding import Finding, broken, ok
-from host_program.health.probes import Facts
+
+if TYPE_CHECKING:
+    from host_program.health.facts import Facts
 
 
 def check(facts: Facts) -> Iterator[Finding]:

@@ -4,17 +4,50 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterator
+from typing import TYPE_CHECKING, NamedTuple
 
+from host_program.consul import secret_files
 from host_program.consul.config.effective import KEYS, assignment
 from host_program.health import codes, unfit_settings
 from host_program.health.finding import Finding, broken, coded, ok, warn
-from host_program.health.probes import Facts
-from host_program.settings import APPLY, FILE, SET, UNSET, Problem
+from host_program.health.probes import unapplied
+from host_program.settings import APPLY, FILE, SET, UNSET, WRONG, Host, Problem, protections
 from host_program.system.output import shorten
+
+if TYPE_CHECKING:
+    from host_program.health.facts import Facts
 
 # The generator's drop-in, which has our directories; it has no effect on a drop-in with a later name.
 GENERATED = "zz-consul-docker-host.conf"
 UNPROTECTED = "Consul keeps its last good protections, and does not start after a reboot"
+
+
+class SettingsFile(NamedTuple):
+    """Whether this user can read the settings, all mistakes in them, and those that cost Consul a protection."""
+
+    is_readable: bool
+    problems: tuple[Problem, ...]
+    unprotected: tuple[tuple[str, Problem], ...] = ()
+    unapplied: tuple[str, ...] = ()
+
+
+def probe_settings(host: Host, *, is_root: bool) -> SettingsFile:
+    """Look at the settings and, as root, at the secrets that they name: other users cannot enter their directories."""
+    path = host.path(FILE)
+    in_line = secret_files.line_problem(host)
+    problems = [*host.problems, *([in_line] if in_line else [])]
+    unprotected = list(host.unprotected)
+    # A wrong line is a problem already.
+    for key in (key for key in host.built_in.secrets if is_root and host.values[key] != WRONG):
+        fault, warning = secret_files.file_fault(host, key), secret_files.file_warning(host, key)
+        problems += [host.problem(key, reason) for reason in (fault, warning) if reason]
+        if fault and key in protections.KEYS:
+            unprotected.append((key, host.problem(key, fault)))
+    if is_root and (tls := secret_files.tls_problem(host)):
+        problems.append(tls)
+        unprotected.append((tls.key, tls))
+    is_readable = not os.path.exists(path) or os.access(path, os.R_OK)
+    return SettingsFile(is_readable, tuple(problems), tuple(unprotected), unapplied.keys(host))
 
 
 def check(facts: Facts) -> Iterator[Finding]:

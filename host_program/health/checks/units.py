@@ -2,10 +2,81 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
+from typing import TYPE_CHECKING, NamedTuple
 
+from host_program import overlay, state
 from host_program.health.finding import Finding, broken
-from host_program.health.probes import Facts
+from host_program.settings import Host
+from host_program.system import systemd
+from host_program.system.files import matching, read_text
+from host_program.system.output import PROGRAM, shorten
+from host_program.system.process import run
+from host_program.system.systemd import Unit
+
+if TYPE_CHECKING:
+    from host_program.health.facts import Facts
+
+# A unit's file, or a file in the directory of its drop-ins.
+UNIT_FILE = re.compile(r"^\S+ \S+ (\S*/systemd/system/([^/\n]+\.[a-z]+?)(?:\.d/[^/\n]+\.conf)?)$", re.MULTILINE)
+# After systemd has restarted a unit by itself, it must run this long.
+RECOVERY_SECONDS = 15
+LOG_LINES = 3
+
+
+class Failed(NamedTuple):
+    """A unit that has failed, restarts or does not exist, and the last lines of its journal."""
+
+    unit: Unit
+    log: str
+
+
+def probe_units(host: Host) -> tuple[Failed, ...]:
+    """Return the overlay's units that do not work, and the one that has failed to load a disk image's containers."""
+    names = sorted({name.replace("@.", "@*.") for name in _names(host) if not overlay.LEFT_OUT.fullmatch(name)})
+    if matching(host, f"{state.PRELOAD}/*"):
+        names.append(f"{PROGRAM}-preload.service")
+    units = systemd.show(*names).values() if names else ()
+    wanted = set(_wanted_by_target(host)) if names else set()
+    return tuple(
+        Failed(unit, _log(unit.name))
+        for unit in units
+        if unit.is_failing or unit.has_just_crashed(RECOVERY_SECONDS) or (unit.is_unusable and unit.name in wanted)
+    )
+
+
+def _files(host: Host) -> list[tuple[str, str]]:
+    return UNIT_FILE.findall(read_text(host.path(overlay.LIST)))
+
+
+def _started_by(host: Host, path: str) -> list[str]:
+    return " ".join(overlay.STARTED.findall(read_text(host.path(path)))).replace("\\", " ").split()
+
+
+def _names(host: Host) -> Iterator[str]:
+    for path, name in _files(host):
+        yield name
+        yield from _started_by(host, path)
+        if name.endswith((".timer", ".path", ".socket")):
+            yield f"{name.rpartition('.')[0]}.service"
+
+
+def _wanted_by_target(host: Host) -> Iterator[str]:
+    """Yield the units that a target's drop-in names; a service may well want one that only some hosts have."""
+    for path, name in _files(host):
+        if name.endswith(".target"):
+            yield from _started_by(host, path)
+
+
+def _log(unit: str) -> str:
+    lines = run("journalctl", "--quiet", "--boot", "--output=cat", "--lines=30", f"--unit={unit}").out.splitlines()
+    # systemd's own lines about a restart would push the cause out.
+    noise = re.compile(
+        r"(Started|Starting|Stopped|Stopping|Failed to start) |.*: (Scheduled|Start request|Failed with|Consumed)"
+    )
+    kept = dict.fromkeys(line.removeprefix(f"{unit}: ") for line in reversed(lines) if not noise.match(line))
+    return " | ".join(map(shorten, reversed(list(kept)[:LOG_LINES])))
 
 
 def check(facts: Facts) -> Iterator[Finding]:

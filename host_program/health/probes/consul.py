@@ -252,7 +252,7 @@ def is_running(unit: Unit) -> bool:
     return unit.is_live if unit.is_known else run("pidof", "consul").is_ok
 
 
-def look(
+def probe_consul(
     host: Host,
     *,
     agent: Agent,
@@ -269,7 +269,7 @@ def look(
     is_waiting = is_silent and not is_packaged and unit.is_running
     foreign = foreign_agents(host, process_table.agents(host))
     may_be_unsigned = not agent.is_answering and unit.is_live and bool(effective_config.get("auto_encrypt.tls"))
-    join_error = join.look(unit) if not is_silent and not agent.leader else None
+    join_error = join.probe_join(unit) if not is_silent and not agent.leader else None
     unknown_fields = () if is_silent else tuple(running.unknown(agent.itself.value))
     return Consul(
         agent=agent,

@@ -32,7 +32,7 @@ class Isolation(NamedTuple):
     is_token_retired: bool = False
 
 
-def look(host: Host, consul: Consul, servers: Servers, unit: Unit) -> Isolation:
+def probe_isolation(host: Host, consul: Consul, servers: Servers, unit: Unit) -> Isolation:
     """Ask the other servers only if this host sees no working cluster."""
     if _is_token_retired(host, consul, servers):
         return Isolation(is_token_retired=True)

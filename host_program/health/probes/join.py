@@ -78,7 +78,7 @@ class JoinError(NamedTuple):
 UNKNOWN = JoinError(OTHER, LOG, "the reason has a form that this package does not know")
 
 
-def look(unit: Unit) -> JoinError | None:
+def probe_join(unit: Unit) -> JoinError | None:
     """Return the reason in the journal of the unit's present run; None if there is none, or none may be read."""
     error = parse(read_log(unit))
     return error._replace(cause=LOCKED) if error and error.cause == PROVIDER and _is_cloud_locked() else error

@@ -5,19 +5,19 @@ from __future__ import annotations
 import re
 
 from host_program.consul.config.redact import without_secrets
-from host_program.health.probes import backup, join
+from host_program.health.probes import join
 from host_program.system.output import PROGRAM, shorten
 from host_program.system.process import run
-from host_program.system.systemd import Unit
+from host_program.system.systemd import BACKUP, Unit
 
 COMPLAINT = re.compile("error|fail|cannot|refuse|denied", re.IGNORECASE)
 # systemd's words if a program was killed, or could not be started; then the program's own lines have no reason.
 _ENDED_OUTSIDE = re.compile(r"OOM killer|Failed at step |code=(killed|dumped)")
 # These units run a command of this program, which puts its name before the reason why it fails.
-COMMANDS = (backup.SERVICE, join.SERVICE)
+COMMANDS = (BACKUP, join.SERVICE)
 
 
-def look(units: dict[str, Unit]) -> dict[str, str]:
+def probe_journal(units: dict[str, Unit]) -> dict[str, str]:
     """Return the last complaint of each failing unit that has one."""
     failing = (name for name, unit in units.items() if unit.is_failing or _is_refused(unit) or name == join.SERVICE)
     complaints = {name: _last_complaint(name) for name in failing}

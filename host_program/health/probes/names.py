@@ -86,7 +86,7 @@ def name_to_ask(host: Host, name: str, port: int, *, has_cache: bool) -> str:
     return node if reply and reply.code == dns_client.SERVER_FAILURE else name
 
 
-def look_at_dnsmasq(host: Host, name: str) -> Dnsmasq:
+def probe_dnsmasq(host: Host, name: str) -> Dnsmasq:
     """Ask dnsmasq, for Consul's name unless it is empty, and run its own test of its files."""
     has_command = have("dnsmasq")
     reply, is_answering = ask(host, name)
@@ -108,7 +108,7 @@ def ask(host: Host, name: str) -> tuple[Reply | None, bool]:
     return reply, reply is not None or dns_client.ask_dnsmasq(address, "cachesize") is not None
 
 
-def look_at_upstreams(host: Host, dnsmasq: Dnsmasq) -> Upstreams | None:
+def probe_upstreams(host: Host, dnsmasq: Dnsmasq) -> Upstreams | None:
     """Ask dnsmasq for its servers and, through them, for the root, which every site's server answers in some way.
 
     A repeated question makes dnsmasq ask all its servers. Some servers answer only questions for addresses.
@@ -178,7 +178,7 @@ def _put_first(host: Host) -> str:
     return f"put nameserver {host.built_in.address} first in /etc/resolv.conf"
 
 
-def look_at_resolver(host: Host, name: str, *replies: Reply | None) -> Resolver:
+def probe_resolver(host: Host, name: str, *replies: Reply | None) -> Resolver:
     """Return the resolver's decision and, if Consul answers for its name, whether the host finds it."""
     seen, decision, *_ = plan.observe_resolver(host)
     is_known = any(reply and reply.is_known for reply in replies)

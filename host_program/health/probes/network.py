@@ -50,7 +50,7 @@ class Guard(NamedTuple):
     ports: PortFacts = PortFacts()
 
 
-def look(host: Host) -> Network:
+def probe_network(host: Host) -> Network:
     """Look at the interface, and for the address on all interfaces."""
     link = run("ip", "-o", "link", "show", "dev", host.built_in.interface).out
     flags = link.partition("<")[2].partition(">")[0].split(",")
@@ -68,7 +68,7 @@ def look(host: Host) -> Network:
     return Network(is_there=bool(link.strip()), is_up="UP" in flags, holders=holders, user=user, addresses=every)
 
 
-def look_at_guard(host: Host) -> Guard:
+def probe_guard(host: Host) -> Guard:
     """Compare the guard's tables with the wanted ones, which only root can."""
     if not have("nft"):
         return Guard(has_nft=False, is_current=False, refused=())

@@ -44,12 +44,12 @@ class Node(NamedTuple):
     unlisted: Unlisted = Unlisted()
 
 
-def look(host: Host, agent: Agent, unit: Unit, config: Effective) -> Node:
+def probe_node(host: Host, agent: Agent, unit: Unit, config: Effective) -> Node:
     """Ask an agent that answers."""
     if not agent.itself.is_ok:
         return Node()
     twin = shorten(_twin(host, agent, unit))
-    refused = unlisted.look(host, agent, unit, config)
+    refused = unlisted.probe_unlisted(host, agent, unit, config)
     checks = api.ask(host, "agent/checks", at=agent.place).value
     return Node(maintenance.among(checks), twin, _unreachable(host, agent, config), refused)
 

@@ -29,7 +29,7 @@ class Outage(NamedTuple):
     unknown: str = ""
 
 
-def look(host: Host, config: Effective) -> Outage | None:
+def probe_outage(host: Host, config: Effective) -> Outage | None:
     """Return what the servers answer; None if this host knows the address of none."""
     from host_program.consul.outage import lookout, servers  # noqa: PLC0415 - a healthy host does not need them
     from host_program.consul.quorum import is_listening  # noqa: PLC0415

@@ -42,7 +42,7 @@ class Servers(NamedTuple):
         return (self.voters or self.peers) // 2 + 1
 
 
-def look(host: Host, agent: Agent) -> Servers:
+def probe_servers(host: Host, agent: Agent) -> Servers:
     """Ask an agent that answers for the peers and the members."""
     if not (agent.itself.is_ok or agent.itself.is_refused):
         return Servers()

@@ -27,7 +27,7 @@ class Unlisted(NamedTuple):
     services: tuple[str, ...] = ()
 
 
-def look(host: Host, agent: Agent, unit: Unit, config: Effective) -> Unlisted:
+def probe_unlisted(host: Host, agent: Agent, unit: Unit, config: Effective) -> Unlisted:
     """Return what stays different, where ACLs can be the reason."""
     if not agent.leader or not agent.itself.pick("DebugConfig", "ACLsEnabled"):
         return Unlisted()

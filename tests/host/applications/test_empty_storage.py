@@ -10,7 +10,7 @@ import pytest
 from host_program.applications import left_data, project, storage, unit
 from host_program.applications.compose import StartError
 from host_program.applications.project import Application
-from host_program.health.probes.applications import look_at_left_data
+from host_program.health.checks.application import probe_left_data
 from host_program.settings import load_host
 from tests.host.applications.kit import COPY, DATA, SHIPPED, VOLUME, ship
 
@@ -253,7 +253,7 @@ def rename(host, docker, version):
 def test_a_renamed_application_keeps_serving_under_its_former_name_until_its_data_is_moved(host, docker, rename):
     shop, store = rename()
     assert "it keeps running until store can start" in refusal(docker, lambda: unit.start(shop)).reason
-    assert look_at_left_data(shop.host, is_root=True)[0].text.startswith("shop is not removed: it keeps running")
+    assert probe_left_data(shop.host, is_root=True)[0].text.startswith("shop is not removed: it keeps running")
     error = refusal(docker, lambda: unit.start(store))
     assert "while shop's data is in the volume shop_rows" in error.reason
     follow(docker, error.remedy)
@@ -261,7 +261,7 @@ def test_a_renamed_application_keeps_serving_under_its_former_name_until_its_dat
     unit.start(store)
     assert list(docker.containers) == ["store-web-1"]
     assert (host.read("volumes/store_rows/row"), host.read(f"{COPY}/store/data/row")) == ("order 1", "order 1")
-    assert look_at_left_data(shop.host, is_root=True) == ()
+    assert probe_left_data(shop.host, is_root=True) == ()
 
 
 def test_a_renamed_application_that_is_to_start_empty_replaces_the_former_one(host, docker, rename):

@@ -127,7 +127,7 @@ def test_an_unusable_answer_is_no_empty_list(host: FakeHost, monkeypatch, capsys
         Reader(known).everything,
         lambda: Client(known).items("agent/members"),
         lambda: maintenance.read(known, None),
-        lambda: drain.look(known),
+        lambda: drain.read_node(known),
     ):
         with pytest.raises(Failure, match=reason):
             read()

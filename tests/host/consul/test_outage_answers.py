@@ -103,7 +103,7 @@ def test_check_reports_an_unknown_answer(rendered, tmp_path, serve, has_certific
     rendering(write(host, "/etc/consul.d/own.hcl", f"ports {{ server = {port} }}"))
     host = load_host(host.root)
     # Below a prefix, `check` connects to no server.
-    found = outage.look(host._replace(root=""), effective.read(host))
+    found = outage.probe_outage(host._replace(root=""), effective.read(host))
     agent = SimpleNamespace(known_servers=3)
     facts = SimpleNamespace(host=host, outage=found, consul=SimpleNamespace(agent=agent, join_error=None))
     if has_certificate:

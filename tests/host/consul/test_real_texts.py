@@ -13,7 +13,8 @@ from host_program.cluster import acl, fetch, gossip, snapshot
 from host_program.consul.client import Client
 from host_program.consul.rendering import autojoin
 from host_program.health.checks import consul
-from host_program.health.probes import cache, join, node, unlisted
+from host_program.health.checks import dns as cache
+from host_program.health.probes import join, node, unlisted
 from host_program.settings import load_host
 from host_program.system import http
 from tests.host.dns_cluster import CLIENT, REMOTE, SERVER, STOCK, make_cluster, wait_until

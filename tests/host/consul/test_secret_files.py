@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from host_program.health.probes import settings
+from host_program.health.checks import settings
 from host_program.settings import load_host
 from tests.host.conftest import COMMAND, FakeHost, needs_root
 from tests.host.healthy import HealthyHost
@@ -240,7 +240,7 @@ def test_a_password_in_a_line_that_others_can_read_is_reported(
     host = healthy.host
     host.configure(line)
     (host.root / "etc/default/consul-docker-host").chmod(bits)
-    problems = settings.look(load_host(str(host.root)), is_root=True).problems
+    problems = settings.probe_settings(load_host(str(host.root)), is_root=True).problems
     told = "/etc/default/consul-docker-host:1: RETRY_JOIN: users other than root can read its password or key"
     assert [str(each).startswith(told) for each in problems] == [True] * is_told
     output = host.script("render", "consul", "--render").stderr

@@ -6,7 +6,7 @@ import pytest
 
 from host_program.cli.check import as_json
 from host_program.health.checks import Line, application
-from host_program.health.probes.applications import NOT_STARTED, UNANSWERED, Seen
+from host_program.health.checks.application import NOT_STARTED, UNANSWERED, Seen
 
 
 @pytest.mark.parametrize(

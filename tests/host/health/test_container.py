@@ -5,8 +5,8 @@ from types import SimpleNamespace
 
 import pytest
 
+from host_program.health.checks import container
 from host_program.health.probes import docker as probe
-from host_program.health.probes import reach
 from host_program.system import dns_client, docker, netns
 from tests.host.faults_docker import CUT_OFF
 from tests.host.healthy import ADDRESS, PROCESS, UNKNOWN, in_process, inspected
@@ -51,13 +51,13 @@ def test_a_process_may_be_gone_before_docker_knows(healthy, monkeypatch, capsys)
 
 @pytest.mark.parametrize(("process", "cut_off"), [(0, ""), (PROCESS, "web")])
 def test_a_container_that_has_ended_is_not_cut_off_from_a_service(monkeypatch, process, cut_off):
-    monkeypatch.setattr(reach, "is_local", lambda _: True)
+    monkeypatch.setattr(container, "is_local", lambda _: True)
     monkeypatch.setattr(netns, "inside", lambda *_: False)
     monkeypatch.setattr("socket.create_connection", lambda *_: SimpleNamespace(close=lambda: None))
     monkeypatch.setattr("host_program.firewall.trace.drops.look_at_service", lambda *_: None)
     monkeypatch.setattr(docker, "inspect", lambda *_, **__: [WEB | {"State": {"Pid": process}}])
     asked = probe.Asked("web", is_answered=True, process=PROCESS)
-    found = reach.look(SimpleNamespace(root=""), [asked], [reach.Target("shop", "192.0.2.1", 80)])
+    found = container.probe_reach(SimpleNamespace(root=""), [asked], [container.Target("shop", "192.0.2.1", 80)])
     assert (found.cut_off if found else "") == cut_off
 
 

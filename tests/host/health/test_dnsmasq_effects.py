@@ -5,7 +5,7 @@ import pytest
 
 from host_program import settings
 from host_program.dns import dnsmasq_conf
-from host_program.health import dnsmasq_effects
+from host_program.health.checks import dnsmasq
 from tests.host.dns_cluster import CONTROL, OURS, PORT_53, RUN, SITE_OPTIONS, running_cluster, wait_until
 
 WEB, NODE = "web.service.consul", "server.node.consul"
@@ -64,7 +64,7 @@ edns-packet-max=8192
 
 def findings(host):
     loaded = settings.load_host(str(host.root))
-    return list(dnsmasq_effects.check(loaded, dnsmasq_conf.read(loaded), ["consul"], "198.51.100.7"))
+    return list(dnsmasq.check_effects(loaded, dnsmasq_conf.read(loaded), ["consul"], "198.51.100.7"))
 
 
 @pytest.mark.parametrize(

@@ -2,7 +2,7 @@
 
 from types import SimpleNamespace
 
-from host_program.health.probes import units
+from host_program.health.checks import units
 from host_program.system.systemd import Unit
 
 
@@ -12,7 +12,7 @@ def test_a_failed_load_is_reported_while_a_file_is_left(tmp_path, monkeypatch):
     monkeypatch.setattr(units.systemd, "show", lambda *names: {name: Unit(name, **failed) for name in names})
     monkeypatch.setattr(units, "run", lambda *_: SimpleNamespace(out="Docker cannot load shop.tar\n"))
     (folder := tmp_path / "var/lib/consul-docker-host/preload").mkdir(parents=True)
-    assert units.look(host) == ()
+    assert units.probe_units(host) == ()
     (folder / "shop.tar").touch()
-    ((unit, log),) = units.look(host)
+    ((unit, log),) = units.probe_units(host)
     assert (unit.name, log) == ("consul-docker-host-preload.service", "Docker cannot load shop.tar")

@@ -6,8 +6,8 @@ import pytest
 
 from host_program.firewall.port_facts import PortFacts
 from host_program.health.checks import exposure, worst
+from host_program.health.checks.registrator import Published
 from host_program.health.examination import examine
-from host_program.health.probes.published import Published
 from host_program.settings import load_host
 from tests.host.faults_docker import table
 from tests.host.healthy import DATA, in_process

@@ -5,7 +5,7 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 
 import pytest
 
-from host_program.health.probes import proxies
+from host_program.health.checks import environment
 from host_program.settings import load_host
 from tests.host.conftest import FakeHost, copy_tree, render
 
@@ -69,15 +69,15 @@ def test_only_the_names_of_consul_bypass_the_proxy(host, port, client, source):
 
 def test_check_asks_for_what_apply_adds(host):
     loaded = load_host(str(host.root))
-    missing = ",".join(proxies.missing_in(loaded, "/etc/environment"))
+    missing = ",".join(environment.missing_in(loaded, "/etc/environment"))
     assert missing == "169.254.1.1,.acme,.sd.example,.former"
 
     host.script("environment", "apply")
 
     assert f"\nno_proxy={missing}\n" in host.read("etc/environment")
-    assert proxies.look(loaded) == ()
+    assert environment.probe_proxies(loaded) == ()
 
 
 def test_a_parent_domain_is_an_exception_but_a_wildcard_is_none(host):
     host.write("etc/environment", "http_proxy=x\nno_proxy=169.254.1.1,*.acme,.example,former\n")
-    assert proxies.missing_in(load_host(str(host.root)), "/etc/environment") == [".acme"]
+    assert environment.missing_in(load_host(str(host.root)), "/etc/environment") == [".acme"]
