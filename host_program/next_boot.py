@@ -110,7 +110,7 @@ def _obstacles(host: Host, config: Effective, dnsmasq: dns_plan.DnsmasqPlan) -> 
     network = advertise.Network(host)
     if not network.default_interface or identity.recorded(host) != identity.observe(host, config, network):
         yield "Consul has not started with this name and address"
-    if keyring.stored(host, config) not in ([], [config.config.text("encrypt")]):
+    if keyring.read_keyring(host, config) not in ([], [config.config.text("encrypt")]):
         yield "the gossip key is being changed"
     if reserved_ports.wanted(host):
         yield "Consul's ports have to be reserved"

@@ -29,10 +29,9 @@ from pyinfra_deploy.planning.plan import NO_LEADER, Plan
 from pyinfra_deploy.planning.risks import Verdict
 from pyinfra_deploy.reports import inventory_keys
 from pyinfra_deploy.reports.closing import INTERRUPTED, closing_lines, command_line, rollback_command
-from pyinfra_deploy.reports.failures import EarlyFailures
 from pyinfra_deploy.reports.left import left_lines
 from pyinfra_deploy.reports.plan_report import plan_as_json, risk_lines
-from pyinfra_deploy.reports.progress import shown
+from pyinfra_deploy.reports.progress import EarlyFailures, shown
 from pyinfra_deploy.reports.status import report_status
 from pyinfra_deploy.request import Asked, read_request
 from pyinfra_deploy.ssh.connections import close_all

@@ -7,8 +7,8 @@ from typing import Any
 from pyinfra.api.facts import FactBase
 
 from pyinfra_deploy.remote import script
+from pyinfra_deploy.remote.comparison import ForeignOutputError
 from pyinfra_deploy.remote.repository import NAME
-from pyinfra_deploy.remote.unknown import ForeignOutputError
 
 SETTINGS_FILE = f"/etc/default/{NAME}"
 # The host's own command touches this file when it has rendered Consul's configuration completely.

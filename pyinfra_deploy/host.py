@@ -59,7 +59,7 @@ from pyinfra_deploy.remote.repository import (
     source_files,
     source_text,
 )
-from pyinfra_deploy.steps import application_secrets, applications, cluster, consul, consul_key, programs, spared
+from pyinfra_deploy.steps import application_secrets, applications, cluster, consul, consul_key, programs
 from pyinfra_deploy.steps.names import APPLY, INSTALL, SET, WAIT
 from pyinfra_deploy.steps.old_package import HasOldPackage, refuse_old_package
 from pyinfra_deploy.steps.program_facts import FoundPrograms, installs_missing, needs_of, spares_compose
@@ -171,7 +171,7 @@ def wait_until_healthy(data: dict[str, Any]) -> None:
     """Add the last step of a deploy."""
     health = operations.healthy(
         patience=data["cdh_patience"],
-        may_break=(*data["cdh_may_break"], *spared.spared_lines()),
+        may_break=(*data["cdh_may_break"], *applications.spared_lines()),
         must_be_ok=must_be_ok(data),
         name=WAIT,
     )

@@ -49,7 +49,7 @@ from pyinfra_deploy.inventory.data import (
 )
 from pyinfra_deploy.inventory.index import file_pattern, local_packages
 from pyinfra_deploy.inventory.instructions import instructions_in
-from pyinfra_deploy.remote import drift, script
+from pyinfra_deploy.remote import check_report, script
 from pyinfra_deploy.remote.check_report import FINE, lines_of
 from pyinfra_deploy.remote.comparison import known
 from pyinfra_deploy.remote.repository import KEY_FILES, NAME, source_files
@@ -221,7 +221,7 @@ def has_other_content(have: Installed, digest: str, package_name: str = NAME) ->
 
 def _has_lost_files(have: Installed) -> bool:
     """Return whether the check before the steps has missed files of the installed package, and report it."""
-    has_lost = drift.has_lost_files(host.connector_data.get(LAST_CHECK))
+    has_lost = check_report.has_lost_files(host.connector_data.get(LAST_CHECK))
     if has_lost:
         note_difference("package", f"{have.version} -> {have.version} to restore its deleted files")
     return has_lost

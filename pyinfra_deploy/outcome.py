@@ -7,7 +7,7 @@ from enum import StrEnum
 from typing import Any
 
 from consul_docker_host.core.report import table
-from pyinfra_deploy.remote import drift
+from pyinfra_deploy.remote import check_report
 from pyinfra_deploy.remote.script import printable
 lazy from host_program.health import codes as host_codes
 lazy from host_program.health import postponed
@@ -124,7 +124,7 @@ def warnings_of(check: Mapping[str, Any] | None) -> tuple[HostWarning, ...]:
         HostWarning(name=item["name"], text=printable(str(item["text"])), remedy=printable(str(item["remedy"])))
         for item in (check or {}).get("links", ())
         if ((item["name"] in WARNING_ITEMS or item.get("code") in codes) and item["state"] == "warn")
-        or item.get("code") in drift.stopped_codes()
+        or item.get("code") in check_report.stopped_codes()
     )
 
 

@@ -20,7 +20,7 @@ IN_CONNECTION_STRING = re.compile(r"(?:password|pwd)=([^;&\s]+)", re.IGNORECASE)
 IN_JSON = re.compile(r'"\s*:\s*"((?:[^"\\]|\\.)+)"')
 
 
-def hide(application: Application, text: str, *, shortest: int = SHORTEST_OF_ANY_NAME) -> str:
+def hide_secrets(application: Application, text: str, *, shortest: int = SHORTEST_OF_ANY_NAME) -> str:
     """Return a text with its name in place of each value that has at least ``shortest`` characters, or is a secret."""
     names: dict[str, str] = {}
     for name, value in _delivered(application):

@@ -1,17 +1,78 @@
-"""Remove the images that only versions before an application's previous one have used."""
+"""Remove the images that only former versions, a failed release or an application that is gone have used.
+
+This happens once for each good release, when all its applications serve. Until then, an image that nothing uses may
+be one that the deploy has pulled for an application whose turn has not come.
+"""
 
 from __future__ import annotations
 
+import contextlib
 import hashlib
 import json
+import os
 
-from host_program.applications import compose, memory, project, serving
+from host_program import state
+from host_program.applications import compose, memory, project, pulled_images, selection, serving
 from host_program.applications.memory import Memory
 from host_program.applications.project import Application
-from host_program.containers.registrar import engine
-from host_program.system.files import read_text
+from host_program.containers.registrar import UnansweredError, engine
+from host_program.settings import Host
+from host_program.system.files import locked, matching, read_text
 from host_program.system.output import say
 from host_program.system.process import run
+
+# The key of each application's version, by the application's name.
+_Release = dict[str, str]
+
+
+def remove_left(application: Application) -> None:
+    """Remove them if this application has completed a new release. A rollback to the one before finds its images."""
+    host = application.host
+    # If Docker does not answer, the next run of a unit tries again.
+    with locked(host.path(state.SERVED_RELEASE_LOCK)), contextlib.suppress(UnansweredError):
+        state.SERVED_RELEASE.remove_unfinished(host)
+        release = _serving_release(host)
+        former = _former_release(host)
+        if release is None or release == former:
+            return
+        needed = _served_images(host, {*release, *former})
+        for record, name, ident in pulled_images.read(host):
+            if ident in needed:
+                continue
+            remove_image(application, name, ident, is_kept=False)
+            if not engine.look_up(host, f"/images/{ident}/json"):
+                record.remove(host)
+        application.write(state.SERVED_RELEASE, json.dumps(release))
+
+
+def _serving_release(host: Host) -> _Release | None:
+    """Return what the host runs; None while an application is still to be updated or removed, or has failed."""
+    release = {}
+    for name in {*selection.selected(host), *project.started(host)}:
+        application = Application(host, name)
+        record = application.record()
+        versions = memory.read(application).versions
+        if not record or record.fingerprint != selection.wanted_fingerprint(application) or not versions:
+            return None
+        key, has_served, _ = versions[-1]
+        if not has_served:
+            return None
+        release[name] = key
+    return release
+
+
+def _former_release(host: Host) -> _Release:
+    """Return the last good release; if none is recorded, it may have had any application that has run here."""
+    try:
+        return dict(json.loads(state.SERVED_RELEASE.read(host)))
+    except (ValueError, TypeError):
+        return {os.path.basename(path).rpartition(".")[0]: "" for path in matching(host, state.APPLICATION_MEMORY("*"))}
+
+
+def _served_images(host: Host, names: set[str]) -> set[str]:
+    """Return the IDs of the images with which these applications serve, or have served in their previous version."""
+    versions = (version for name in names for version in memory.read(Application(host, name)).versions)
+    return {ident for _, has_served, images in versions if has_served for ident in images.values()}
 
 
 def key_of(application: Application, images: dict[str, str]) -> str:
@@ -20,7 +81,9 @@ def key_of(application: Application, images: dict[str, str]) -> str:
     return hashlib.sha256(json.dumps([files, images], sort_keys=True).encode()).hexdigest()
 
 
-def note(application: Application, stored: Memory, images: dict[str, str], containers: list[serving.Container]) -> None:
+def note_used(
+    application: Application, stored: Memory, images: dict[str, str], containers: list[serving.Container]
+) -> None:
     """Add this version to the list, unless it is the last one. A changed secret is no new version."""
     ours = [each for each in containers if serving.label(each, compose.DIGEST)]
     running = {each["Config"]["Image"]: each["Image"] for each in ours}
@@ -31,7 +94,7 @@ def note(application: Application, stored: Memory, images: dict[str, str], conta
         stored.versions.append((key, False, images))
 
 
-def remove(application: Application, stored: Memory) -> None:
+def remove_old(application: Application, stored: Memory) -> None:
     """Note that the last version serves, and remove the images from before the previous one that has served."""
     *earlier, (key, _, images) = stored.versions
     previous = max((at for at, (other, has_served, _) in enumerate(earlier) if has_served and other != key), default=0)

@@ -14,7 +14,7 @@ from host_program.containers.registrar import UnansweredError
 from host_program.system import docker
 
 
-def is_here(application: Application) -> bool:
+def has_own_data(application: Application) -> bool:
     """Return whether an application that is not started has data here; without Docker, only its directory counts.
 
     The data is that of a project that was started by hand, or of a package that was removed.

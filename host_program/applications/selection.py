@@ -32,7 +32,7 @@ def is_selected(host: Host, name: str) -> bool:
 def _has_data(host: Host, name: str) -> bool:
     from host_program.applications import own_data  # noqa: PLC0415 - it is slow to load, and few hosts need it
 
-    return own_data.is_here(Application(host, name))
+    return own_data.has_own_data(Application(host, name))
 
 
 def wanted_fingerprint(application: Application) -> str:

@@ -13,7 +13,7 @@ from host_program.applications import (
     closing,
     compose,
     left_data,
-    left_images,
+    old_images,
     progress,
     renaming,
     selection,
@@ -166,7 +166,7 @@ def _remove(application: Application) -> None:
         closing.record(application, None)
         variables.remove_copy(application.host.path(application.directory))
         say(f"{application.name} is removed; its volumes and {application.directory} stay")
-        left_images.remove(application)
+        old_images.remove_left(application)
 
 
 def _end(application: Application, command: str) -> None:

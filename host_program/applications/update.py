@@ -12,7 +12,6 @@ from host_program.applications import (
     directory,
     empty_storage,
     labels,
-    left_images,
     memory,
     mounts,
     old_images,
@@ -89,9 +88,9 @@ class Update:
         """Record the jobs that have ended, and remove old images."""
         way_back.forget(self.application)
         self._note_ended_jobs()
-        old_images.remove(self.application, self.memory)
+        old_images.remove_old(self.application, self.memory)
         memory.write(self.application, self.memory)
-        left_images.remove(self.application)
+        old_images.remove_left(self.application)
         self.application.may_start_empty.remove(self.application.host)
 
     def _pull_images(self) -> None:
@@ -139,7 +138,7 @@ class Update:
         successor.note(losses)
         for name in sorted({storage.name_of(each.old.source) for each in losses}):
             say(f"starting without the data in {name}, which stays until you delete it")
-        old_images.note(self.application, self.memory, self._images, self._containers)
+        old_images.note_used(self.application, self.memory, self._images, self._containers)
 
     def _drain(self, disturbed: set[str]) -> None:
         if disturbed:

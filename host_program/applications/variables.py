@@ -65,7 +65,9 @@ def line_with(application: Application, names: list[str]) -> int:
 
 def without_values(application: Application, text: str, *, only_secrets: bool = False) -> str:
     """Return a text with the name in place of each secret value; with ``only_secrets``, a short and plain one stays."""
-    return hiding.hide(application, text, shortest=hiding.SHORTEST_OF_ANY_NAME if only_secrets else hiding.SHORTEST)
+    return hiding.hide_secrets(
+        application, text, shortest=hiding.SHORTEST_OF_ANY_NAME if only_secrets else hiding.SHORTEST
+    )
 
 
 def is_public(application: Application) -> bool:

@@ -6,8 +6,8 @@ from host_program.cluster import activate, fetch, peers, pki, preconditions, sto
 from host_program.cluster.join_token import JoinToken
 from host_program.settings import Host, membership
 from host_program.settings.membership import Member
+from host_program.system.certificates import read_public_key
 from host_program.system.output import PROGRAM, Failure
-from host_program.system.public_key import public_key
 
 
 def enrol(host: Host, token: JoinToken) -> Host:
@@ -39,7 +39,7 @@ def enrol(host: Host, token: JoinToken) -> Host:
 def require_same(host: Host, token: JoinToken) -> None:
     """Raise Failure unless the token is for the cluster and the role that this member has."""
     leave = f"this host is unchanged; to leave first: {PROGRAM} leave"
-    if public_key(token.ca) != public_key(store.read(host, membership.CA)):
+    if read_public_key(token.ca) != read_public_key(store.read(host, membership.CA)):
         raise Failure(f"this host is a member of another cluster than the token's; {leave}")
     if host.member and host.member.role != token.role:
         raise Failure(f"this host is a {host.member.role} of the cluster, and the token is for a {token.role}; {leave}")

@@ -18,10 +18,10 @@ from host_program.containers.registrar import UnansweredError
 from host_program.settings import FILE, SET, Host, membership
 from host_program.settings.parser import decode
 from host_program.system import changes
+from host_program.system.certificates import read_public_key
 from host_program.system.files import matching, read_text
 from host_program.system.output import PROGRAM, Failure, say
 from host_program.system.process import timeout_factor
-from host_program.system.public_key import public_key
 
 STOP_SECONDS = 120
 # What `leave` keeps of a membership.
@@ -68,9 +68,9 @@ def _as_value(names: list[str]) -> str:
 def _was_member(host: Host, backup: Backup) -> bool:
     """Return whether this host has left the backup's cluster, so that it runs what it ran as a member."""
     name = host.values["NODE_NAME"] or effective.read(host).get("node_name") or socket.gethostname()
-    saved = public_key(backup.files.get(f"{archive.MEMBERSHIP}/{membership.CA}", b"").decode(errors="replace"))
+    saved = read_public_key(backup.files.get(f"{archive.MEMBERSHIP}/{membership.CA}", b"").decode(errors="replace"))
     authorities = (read_text(host.path(f"{left}/cluster/{membership.CA}")) for left in matching(host, LEFT))
-    return name in {*backup.manifest.servers, *backup.manifest.clients} and saved in map(public_key, authorities)
+    return name in {*backup.manifest.servers, *backup.manifest.clients} and saved in map(read_public_key, authorities)
 
 
 def _former_applications(host: Host, backup: Backup) -> list[str]:

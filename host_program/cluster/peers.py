@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 
 from host_program.cluster import store
-from host_program.consul import api, redundancy
+from host_program.consul import api, quorum
 from host_program.settings import Host, membership
 
 
@@ -24,7 +24,7 @@ def refresh(host: Host) -> bool:
     """Store the present servers, and return whether they have changed."""
     servers = addresses(host)
     if host.member and host.member.is_server:
-        redundancy.note_count(host, len(servers))
+        quorum.note_server_count(host, len(servers))
     # An agent that joins itself stops trying the others.
     own = api.ask(host, "agent/self").text("Member", "Addr")
     others = as_text(each for each in servers if each != own)

@@ -1,18 +1,38 @@
-"""Make keys and certificates with Consul's own commands."""
+"""Make keys and certificates with Consul's own commands, and extend a CA that has expired."""
 
 from __future__ import annotations
 
 import glob
+import time
 
 from host_program.consul import admin_agent
 from host_program.settings import Host
-from host_program.system import docker
+from host_program.system import certificates, docker
 from host_program.system.files import read_text, write_private
 from host_program.system.output import Failure, shorten
 from host_program.system.process import run
 
 CA_DAYS = 20 * 365
 SERVER_DAYS = 365
+
+
+def extend_if_expired(host: Host, ca: str, ca_key: str) -> str:
+    """Return a certificate of this CA that has not expired. Members accept it in place of theirs: it has their key."""
+    try:
+        (validity, *_) = certificates.read_pem(ca)
+    except ValueError:
+        raise Failure("the backup's CA is no certificate, and nothing is changed; use another backup") from None
+    if time.time() < validity.end:
+        return ca
+    with admin_agent.own_directory(host) as directory:
+        write_private(f"{directory}/ca.key", ca_key.encode(), group=-1, mode=0o600)
+        done = run("openssl", "x509", "-signkey", f"{directory}/ca.key", "-days", str(CA_DAYS), text=ca, seconds=30)
+    if not done.is_ok:
+        raise Failure(
+            f"the backup's CA has expired and cannot be extended ({shorten(done.err)}), and nothing is changed;"
+            " install openssl, and restore again"
+        )
+    return done.out
 
 
 def gossip_key(host: Host) -> str:

@@ -54,7 +54,7 @@ def _own(host: Host, name: str) -> str:
 
 
 def _sends_with(host: Host, key: str) -> bool:
-    return keyring.stored(host, effective.read(host))[:1] == [key]
+    return keyring.read_keyring(host, effective.read(host))[:1] == [key]
 
 
 def _former(host: Host) -> dict[str, str]:

@@ -11,7 +11,6 @@ from host_program.cluster import (
     activate,
     archive,
     backups,
-    expired_ca,
     invitations,
     local,
     manage,
@@ -24,17 +23,17 @@ from host_program.cluster import (
     store,
 )
 from host_program.cluster.archive import Backup
-from host_program.consul import access, api, quorum, redundancy, releases
+from host_program.consul import access, api, quorum, releases
 from host_program.consul.admin import subcommands
 from host_program.consul.api import ALIVE
 from host_program.consul.config import effective
 from host_program.consul.credentials import MANAGEMENT
 from host_program.settings import SET, Host, membership
 from host_program.settings.membership import Member
+from host_program.system.certificates import read_public_key
 from host_program.system.files import write_private
 from host_program.system.output import PROGRAM, Failure, say, shorten, warn
 from host_program.system.process import wait_until
-from host_program.system.public_key import public_key
 from host_program.system.threads import start_thread
 
 LEADER_SECONDS = 60
@@ -76,7 +75,7 @@ def _require_same(host: Host, backup: Backup) -> None:
     saved = backup.manifest
     # The manifest's ID is that of the CA's certificate, which changes when the CA is extended.
     own_ca = store.read(host, membership.CA) if host.member else ""
-    has_same_ca = public_key(own_ca) == public_key(_saved(backup, membership.CA))
+    has_same_ca = read_public_key(own_ca) == read_public_key(_saved(backup, membership.CA))
     if not has_same_ca or effective.read(host).get("datacenter") != saved.datacenter:
         raise Failure(
             f"{backup.path} is of another cluster than this host's, and {UNCHANGED}; {saved.node} in"
@@ -107,7 +106,7 @@ def _install_membership(host: Host, backup: Backup) -> Host:
     if missing := [name for name, text in files.items() if not text]:
         raise Failure(f"{backup.path} lacks {archive.MEMBERSHIP}/{missing[0]}; {UNCHANGED}")
     preconditions.require_free(host, member)
-    files[membership.CA] = expired_ca.extend_if_expired(host, files[membership.CA], files[membership.CA_KEY])
+    files[membership.CA] = pki.extend_if_expired(host, files[membership.CA], files[membership.CA_KEY])
     certificate = pki.server_certificate(host, member.datacenter, files[membership.CA], files[membership.CA_KEY])
     own = {membership.RECORD: f"{member.record}\n", membership.FORMING: "", membership.CERTIFICATE: certificate}
     # Without this token the host keeps the level "open", on which the containers of the backup's cluster may rely.
@@ -167,7 +166,7 @@ def _rebuild(host: Host, backup: Backup) -> None:
     _wait_for_leader(host)
     if host.member:
         acl.create_keys_token(host)
-        redundancy.note_count(host, len(backup.manifest.servers))
+        quorum.note_server_count(host, len(backup.manifest.servers))
     _report(host, backup)
 
 

@@ -1,22 +1,30 @@
-"""Take this host out of its cluster for good, and leave an idle client. Data and secrets are moved, not deleted."""
+"""Take this host out of its cluster for good, and leave an idle client. Data and secrets are moved, not deleted.
+
+Gossip lists it as "left" for a day, just like a client that was shut down, and a rotation waits for those. A client
+has no right to prune a member. So a temporary agent takes the name for a moment, and is forgotten as all of them are.
+"""
 
 from __future__ import annotations
 
 import os
 import shutil
-from collections.abc import Callable
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 
 from host_program import settings, state
-from host_program.cluster import activate, farewell, local, preconditions, snapshot
-from host_program.consul import api
+from host_program.cluster import activate, local, preconditions, snapshot
+from host_program.consul import admin_agent, api
 from host_program.consul.admin import command, leave
 from host_program.consul.config import effective
 from host_program.consul.restarting import restart
 from host_program.settings import FILE, Host, membership
 from host_program.system.files import write_private
-from host_program.system.output import PROGRAM, Failure, say
+from host_program.system.output import PROGRAM, Failure, say, warn
 from host_program.system.process import run
 
+# Gossip drops the news of a member's arrival as soon as it has that of its departure, and only the first has the tags.
+SPREAD_SECONDS = 2
 # The values with which a host neither joins nor starts a cluster.
 IDLE = {"ROLE": "client", "RETRY_JOIN": "", "JOIN_TOKEN_FILE": "", "JOIN_TOKEN_COMMAND": ""}
 # The same in Consul's own files, which this program never edits.
@@ -27,6 +35,33 @@ DATA = (
     *("serf", "raft"),
 )
 UNITS = tuple(f"{PROGRAM}-{name}" for name in ("join.service", "upkeep.timer", "backup.timer"))
+
+
+@contextmanager
+def forgetting_member(host: Host, name: str) -> Iterator[None]:
+    """Remove this host's node from the list of members, after the block has let its running agent leave."""
+    if not host.member:
+        yield
+        return
+    with admin_agent.own_directory(host) as directory:
+        # Only the running agent knows the servers.
+        document = admin_agent.configuration(host, effective.read(host), directory, admin_agent.server_addresses(host))
+        yield
+        local.consul(host, "stop")
+        try:
+            with admin_agent.started(host, directory, {**document, "node_name": name}) as process:
+                admin_agent.wait_for_cluster(host, f"{directory}/http.sock", process, f"{directory}/log")
+                time.sleep(SPREAD_SECONDS)
+        except Failure as failure:
+            warn(str(failure))
+            warn_of_listing(host, name)
+
+
+def warn_of_listing(host: Host, name: str) -> None:
+    """Say how to remove a member that could not tell its cluster."""
+    if host.member:
+        prune = f"{PROGRAM} consul force-leave -prune {name or 'NODE'}"
+        warn(f"the cluster may still list this host, and rotate would wait for it; on a server, run: {prune}")
 
 
 def retire(host: Host, confirm: Callable[[str], None]) -> None:
@@ -82,10 +117,10 @@ def _leave(host: Host, confirm: Callable[[str], None], *, has_raft: bool) -> Non
     if not (itself.pick("Config", "Server") if itself.is_ok else has_raft):
         # Where no API answers, the stop makes a client leave.
         if itself.is_ok and snapshot.has_leader(host):
-            with farewell.forgotten(host, name):
+            with forgetting_member(host, name):
                 leave.leave(agent, ["leave"], None)
         else:
-            farewell.warn_of_listing(host, name)
+            warn_of_listing(host, name)
     elif not snapshot.has_leader(host):
         confirm(
             "This server knows no leader, so it cannot hand over, and the cluster may need its data to recover. If"
@@ -96,7 +131,7 @@ def _leave(host: Host, confirm: Callable[[str], None], *, has_raft: bool) -> Non
     else:
         # The variable may name another agent.
         os.environ.pop("CONSUL_HTTP_ADDR", None)
-        with farewell.forgotten(host, name):
+        with forgetting_member(host, name):
             if command.main(host, ["leave"]):
                 raise Failure(f"Consul has not left its cluster; see {PROGRAM} check")
 

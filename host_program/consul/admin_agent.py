@@ -289,7 +289,7 @@ def gossip_addresses(host: Host, effective_config: Effective) -> tuple[str, str]
 
 def gossip_key(host: Host, effective_config: Effective) -> str:
     """Return the key that the agent sends with: the first of its keyring, which overrides the configured one."""
-    return next(iter(keyring.stored(host, effective_config)), effective_config.config.text("encrypt"))
+    return next(iter(keyring.read_keyring(host, effective_config)), effective_config.config.text("encrypt"))
 
 
 def free_port(address: str) -> int:

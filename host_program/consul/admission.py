@@ -56,7 +56,7 @@ def _is_closable(host: Host, theirs: AgentConfig) -> bool:
     if host.values[KEY] == "yes" or state.EXISTING_CONSUL.exists(host) or state.OTHER_AGENT.exists(host):
         return False
     has_key = host.values["GOSSIP_KEY_FILE"] or theirs.get("encrypt")
-    return not (has_key or keyring.stored(host, Effective(theirs, theirs, has_ours=False)))
+    return not (has_key or keyring.read_keyring(host, Effective(theirs, theirs, has_ours=False)))
 
 
 def document(present: bytes) -> dict[str, Any]:

@@ -1,4 +1,4 @@
-"""Take a server out of the Raft configuration without costing the cluster its quorum."""
+"""Know how many servers a cluster has had, and take one out of Raft without costing the cluster its quorum."""
 
 from __future__ import annotations
 
@@ -10,13 +10,31 @@ from urllib.parse import quote
 from host_program.consul import api
 from host_program.consul.api import ALIVE
 from host_program.consul.client import Client
+from host_program.settings import Host
 from host_program.system.http import with_port
-from host_program.system.output import Failure, shorten
+from host_program.system.output import PROGRAM, Failure, shorten
 from host_program.system.process import timeout_factor
 
+REDUNDANT = 3
+# This key exists once the cluster has had so many servers. The administrator deletes it to accept fewer.
+HAD_THREE = f"{PROGRAM}/three-servers"
 # Long enough for several elections with Consul's default timing.
 SECONDS = 45.0
 PAUSE = 0.2
+
+
+def note_server_count(host: Host, count: int) -> None:
+    """Record in the cluster that it has had this many servers, if they survive the loss of one."""
+    if count >= REDUNDANT and not had_three_servers(host):
+        token = api.read_token(host, "MANAGEMENT_TOKEN_FILE")
+        # Consul does not promise to accept an empty value.
+        api.fetch(host, f"kv/{HAD_THREE}", method="PUT", token=token, content=b"1")
+
+
+def had_three_servers(host: Host) -> bool:
+    """Return whether the cluster has had three servers; only root on a server can tell."""
+    token = api.read_token(host, "MANAGEMENT_TOKEN_FILE")
+    return bool(token) and api.ask(host, f"kv/{HAD_THREE}?stale", token=token).is_ok
 
 
 def raft_address(member: Any) -> str:

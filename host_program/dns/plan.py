@@ -76,7 +76,7 @@ def dnsmasq(
         consul_servers = source.read(host)
         changes += optional(files.put_in_place(host, state.CONSUL_SERVERS, consul_servers))
     unit = unit_files.load(host, systemd.DNSMASQ)
-    vendor = vendor_args.observe(host, unit)
+    vendor = vendor_args.read_vendor_arguments(host, unit)
     config = dnsmasq_conf.read_for(host, vendor.arguments)
     port = port53.observe(host, consul_servers, forget_servers=forget_servers)
     found = blockers.observe(host, config, port, vendor.override)
@@ -108,7 +108,7 @@ def first_arguments(host: Host) -> Iterator[Change]:
     path = files.saved_path(state.DNSMASQ_ARGUMENTS)
     if read_text(host.path(path)):
         return
-    vendor = vendor_args.observe(host, unit_files.load(host, systemd.DNSMASQ)).arguments
+    vendor = vendor_args.read_vendor_arguments(host, unit_files.load(host, systemd.DNSMASQ)).arguments
     facts = dnsmasq_args.observe(host, vendor, dnsmasq_conf.read_for(host, vendor), port53.observe(host, ""))
     names = Names(Upstreams(state.UPSTREAM_SERVERS), consul_servers="", domain_servers="", has_loopback_name=False)
     arguments = dnsmasq_args.render(host, facts, names)

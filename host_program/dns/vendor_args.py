@@ -23,7 +23,7 @@ class Vendor(NamedTuple):
     override: str
 
 
-def observe(host: Host, unit: unit_files.UnitFile | None) -> Vendor:
+def read_vendor_arguments(host: Host, unit: unit_files.UnitFile | None) -> Vendor:
     """Return what the unit would pass to dnsmasq without our drop-in."""
     if unit is None:
         return Vendor([], "")

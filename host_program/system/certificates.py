@@ -1,4 +1,7 @@
-"""Read when X.509 certificates begin and end to be valid. Nothing is verified here; `ssl` reads no file's dates."""
+"""Read the validity and the public key of X.509 certificates. Nothing is verified here.
+
+`ssl` reads neither from a file, and a host need not have the program openssl.
+"""
 
 from __future__ import annotations
 
@@ -11,6 +14,17 @@ BLOCK = re.compile(r"-----BEGIN CERTIFICATE-----([^-]*)-----END CERTIFICATE-----
 # The tags of DER (RFC 5280, section 4.1): the optional version, and a time whose year has two digits.
 VERSION, UTC_TIME = 0xA0, 0x17
 LONG_FORM = 0x80
+
+
+def read_public_key(text: str) -> bytes:
+    """Return the key of the first certificate in a text. Any other text stands for itself, without its white space."""
+    try:
+        (_, whole), *_ = read_elements(binascii.a2b_base64(BLOCK.findall(text)[0]))
+        fields = read_elements(read_elements(whole)[0][1])
+        # After the version come the serial number, the algorithm, the issuer, the validity and the subject.
+        return fields[6 if fields[0][0] == VERSION else 5][1]
+    except (IndexError, ValueError):
+        return "".join(text.split()).encode()
 
 
 class Validity(NamedTuple):

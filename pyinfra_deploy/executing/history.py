@@ -31,8 +31,7 @@ from pyinfra_deploy.planning.former_release import entries_of, own_copy
 from pyinfra_deploy.planning.next_record import NextRecord
 from pyinfra_deploy.planning.next_revision import Attempt, histories_of
 from pyinfra_deploy.record.history import History, Release, Result
-from pyinfra_deploy.record.numbers import revision_of
-from pyinfra_deploy.record.revision import Build, Revision
+from pyinfra_deploy.record.revision import Build, Revision, revision_of
 from pyinfra_deploy.ssh.session import Session, ask, complaint_of, connector_arguments, silent
 from pyinfra_deploy.steps import releases
 from pyinfra_deploy.steps.names import INSTALL

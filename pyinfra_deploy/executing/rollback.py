@@ -25,12 +25,20 @@ from pyinfra_deploy.observing.kept_package import add_kept_packages
 from pyinfra_deploy.observing.new_package import NewPackage
 from pyinfra_deploy.outcome import NOT_KEPT, Outcome, State
 from pyinfra_deploy.planning import former_release
-from pyinfra_deploy.planning.choice import Choice, CommandFor, require_served
 from pyinfra_deploy.planning.hosts import Observed, PackageChange
 from pyinfra_deploy.planning.plan import Plan
 from pyinfra_deploy.planning.revisions import by_package
 from pyinfra_deploy.planning.risks import grouped, listed
-from pyinfra_deploy.planning.rollback_goal import REBUILD, Goal, NoWayBackError, choice_among, goals_of
+from pyinfra_deploy.planning.rollback_goal import (
+    REBUILD,
+    Choice,
+    CommandFor,
+    Goal,
+    NoWayBackError,
+    choice_among,
+    goals_of,
+    require_served,
+)
 from pyinfra_deploy.planning.way_back import WayBack
 from pyinfra_deploy.record.history import History, Release
 from pyinfra_deploy.remote.comparison import ask_with_next, known

@@ -37,8 +37,8 @@ from pyinfra_deploy.planning.schedule import Kind, Wave, after, count_of, remova
 from pyinfra_deploy.planning.waves import is_sound
 from pyinfra_deploy.reports.plan_report import plan_lines, risk_lines
 from pyinfra_deploy.ssh.session import Tell, ask, node_of, run_steps, silent
+from pyinfra_deploy.steps.applications import sparing
 from pyinfra_deploy.steps.names import APPLY, INSTALL, JOIN
-from pyinfra_deploy.steps.spared import sparing
 
 QUORUM_SECONDS = 90.0
 # For so long the servers' views are as good as new ones, unless a host has been changed.

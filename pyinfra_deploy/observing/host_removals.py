@@ -1,23 +1,65 @@
 """Observe which packages the installations on the current host would remove. Nothing is changed here."""
 
-from dataclasses import replace
+import base64
+from collections.abc import Mapping
+from dataclasses import dataclass, field, replace
 from pathlib import Path
+
+from pyinfra.api.facts import FactBase
 
 from consul_docker_host.core.versions import newest_within
 from pyinfra_deploy import operations
 from pyinfra_deploy.facts import ConsulPin, OfferedConsul
 from pyinfra_deploy.inventory.additions import CONSUL, SUBJECTS, Kind
+from pyinfra_deploy.inventory.content import metadata_of
 from pyinfra_deploy.inventory.data import package_name
-from pyinfra_deploy.inventory.package_metadata import metadata_of
 from pyinfra_deploy.observing.host_state import HostState
 from pyinfra_deploy.planning.hosts import Observed, RemovedPackage
 from pyinfra_deploy.record.history import Release
+from pyinfra_deploy.remote import script
 from pyinfra_deploy.remote.comparison import known
 from pyinfra_deploy.remote.repository import channels, source_file, source_text
 from pyinfra_deploy.steps import consul
 from pyinfra_deploy.steps.program_facts import spares_compose
 from pyinfra_deploy.steps.releases import DIRECTORY
-from pyinfra_deploy.steps.removals import SimulatedInstallation, Simulation, encoded_files
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Simulation:
+    """The removed packages, each with its programs of a container engine or Consul; and what cannot be simulated."""
+
+    removed: Mapping[str, tuple[str, ...]] = field(default_factory=dict)
+    unknown: tuple[str, ...] = ()
+
+
+class SimulatedInstallation(FactBase[Simulation]):
+    """The answer of scripts/removals.sh."""
+
+    def command(self, family: str, targets: tuple[str, ...]) -> str:
+        """Simulate with the files on standard input."""
+        return script.command("removals.sh", family, *targets)
+
+    def process(self, output: list[str]) -> Simulation:
+        """Return the parsed lines."""
+        removed: dict[str, tuple[str, ...]] = {}
+        unknown: list[str] = []
+        for line in sorted(output):
+            match script.one_line(line).split():
+                case ["removes", package, *programs]:
+                    removed[package] = tuple(programs)
+                case ["unknown", *target]:
+                    unknown.append(" ".join(target))
+        return Simulation(removed=removed, unknown=tuple(unknown))
+
+    @staticmethod
+    def default() -> Simulation:
+        """Return the value for an installation that removes nothing."""
+        return Simulation()
+
+
+def encoded_files(files: Mapping[str, bytes]) -> str:
+    """Return the standard input of SimulatedInstallation."""
+    return "".join(f"{name} {base64.b64encode(content).decode()}\n" for name, content in files.items())
 
 
 def with_deploy_removals(seen: Observed, state: HostState) -> Observed:

@@ -31,9 +31,8 @@ from pyinfra_deploy.observing.host_secrets import found_secrets, with_wanted
 from pyinfra_deploy.observing.new_package import APPLICATIONS, NewPackage, application_at, new_package
 from pyinfra_deploy.outcome import Outcome, State
 from pyinfra_deploy.planning.hosts import ClosedPort, Names, Observed, PackageChange
-from pyinfra_deploy.remote.check_report import lines_of
+from pyinfra_deploy.remote.check_report import drift_of, lines_of
 from pyinfra_deploy.remote.comparison import known
-from pyinfra_deploy.remote.drift import drift_of
 from pyinfra_deploy.remote.plan_facts import FileDigests, Stored, StoredApplications
 from pyinfra_deploy.remote.repository import NAME
 from pyinfra_deploy.remote.script import one_line

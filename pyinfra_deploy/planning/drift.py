@@ -6,7 +6,7 @@ from pyinfra_deploy.outcome import Outcome
 from pyinfra_deploy.planning.fleet_warnings import FleetWarning
 from pyinfra_deploy.planning.hosts import Fleet
 from pyinfra_deploy.planning.risks import Code, Risk
-from pyinfra_deploy.remote.drift import Drift
+from pyinfra_deploy.remote.check_report import Drift
 from pyinfra_deploy.steps.names import APPLY, INSTALL
 
 EDITED, STOPPED = "edited-files", "stopped-application"

@@ -9,7 +9,7 @@ from pyinfra_deploy.planning.hosts import Fleet, Names, is_known
 from pyinfra_deploy.planning.revisions import by_package
 from pyinfra_deploy.planning.risks import grouped, listed
 from pyinfra_deploy.planning.schedule import count_of
-from pyinfra_deploy.record.numbers import number_of
+from pyinfra_deploy.record.revision import number_of
 from pyinfra_deploy.remote.script import printable
 
 RUNS_NOWHERE = "runs-nowhere"

@@ -14,8 +14,7 @@ from pyinfra_deploy.planning.quorum import View
 from pyinfra_deploy.planning.secret_values import Secrets
 from pyinfra_deploy.planning.waves import datacenter_of
 from pyinfra_deploy.record.history import History
-from pyinfra_deploy.remote.check_report import FINE
-from pyinfra_deploy.remote.drift import Drift
+from pyinfra_deploy.remote.check_report import FINE, Drift
 from pyinfra_deploy.steps.names import CHOOSE, WAIT
 
 Names = tuple[str, ...]

@@ -4,8 +4,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from enum import StrEnum
 
-from pyinfra_deploy.record.numbers import number_of, revision_of
-from pyinfra_deploy.record.revision import Build, Record
+from pyinfra_deploy.record.revision import Build, Record, number_of, revision_of
 
 # A host keeps so many packages that have served, and remembers so many other deploys.
 KEPT_PACKAGES = 5

@@ -3,15 +3,27 @@
 It has the names of secrets, and neither their values nor their digests.
 """
 
+import re
 from typing import Annotated
 
 from pydantic import AfterValidator, BaseModel, ConfigDict, ValidationError
 
-from pyinfra_deploy.record.numbers import number_of
 from pyinfra_deploy.remote.script import printable
 
+_REVISION = re.compile(r"-[0-9][^-]*$")
 Text = Annotated[str, AfterValidator(printable)]
 Texts = tuple[Text, ...]
+
+
+def number_of(version: str) -> str:
+    """Return 1.2.0 for the deb's 1.2.0, and for the rpm's 1.2.0-1 or 1.2.0-2.el9."""
+    return _REVISION.sub("", version)
+
+
+def revision_of(version: str) -> dict[str, str]:
+    """Return the revision as a part of ``Build.digests``, where it tells two rpms of a repository apart."""
+    revision = version.removeprefix(number_of(version)).removeprefix("-")
+    return {"revision": revision} if revision else {}
 
 
 class Recorded(BaseModel):

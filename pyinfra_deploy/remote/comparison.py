@@ -9,14 +9,30 @@ import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
+from pyinfra.api.exceptions import DeployError
 from pyinfra.api.facts import FactBase
 from pyinfra.context import host
 
-from pyinfra_deploy.remote.unknown import ForeignOutputError
+from pyinfra_deploy.remote.script import one_line
 
 KEPT = "consul_docker_host_answers"
 _WAITING = "consul_docker_host_questions"
 Question = tuple[type[FactBase[Any]], Mapping[str, Any]]
+
+
+class UnknownAnswerError(DeployError):
+    """The state of a host is unknown."""
+
+    def __init__(self, reason: str) -> None:
+        super().__init__(f"the state of the host is unknown: {reason}")
+
+
+class ForeignOutputError(UnknownAnswerError):
+    """A host has printed what none of our commands prints; pyinfra's own connector lets a greeting through."""
+
+    def __init__(self, text: str) -> None:
+        remedy = "let start-up files such as .bashrc print only in interactive shells"
+        super().__init__(f'it has printed "{one_line(text)}" before its answer; {remedy}')
 
 
 class SeveralOutputs(FactBase[list[list[str]]]):

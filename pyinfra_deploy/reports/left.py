@@ -12,10 +12,10 @@ def left_lines(hosts: Hosts, outcomes: Sequence[Outcome]) -> tuple[str, ...]:
     """Return a line for each combination of programs that a removal has left, with the hosts."""
     chosen = {outcome.host: hosts[outcome.host] for outcome in outcomes if outcome.is_good}
     answers, _ = ask(chosen, lambda opened, host: opened.fact(host, LeftPrograms), silent)
-    return tuple(described({name: programs for name, programs in answers.items() if programs}))
+    return tuple(describe_left({name: programs for name, programs in answers.items() if programs}))
 
 
-def described(programs_by_host: Mapping[str, Mapping[str, str]]) -> Iterator[str]:
+def describe_left(programs_by_host: Mapping[str, Mapping[str, str]]) -> Iterator[str]:
     """Yield the lines, equal hosts together."""
     groups: dict[str, list[str]] = {}
     for name, programs in programs_by_host.items():

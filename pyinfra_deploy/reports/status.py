@@ -23,7 +23,7 @@ from pyinfra_deploy.planning.fleet_warnings import FleetWarning, differing_versi
 from pyinfra_deploy.planning.hosts import Fleet, Observed, target_of
 from pyinfra_deploy.planning.placement import names_on
 from pyinfra_deploy.planning.risks import grouped, listed
-from pyinfra_deploy.remote import drift
+from pyinfra_deploy.remote import check_report
 from pyinfra_deploy.remote.check_report import lines_of
 from pyinfra_deploy.remote.plan_facts import RunningImages
 from pyinfra_deploy.remote.script import one_line, printable
@@ -141,7 +141,7 @@ def look(opened: Session, host: Host) -> dict[str, Any]:
         "health": one_line(state),
         "reason": one_line(reason),
         "warnings": warnings_of(check),
-        "edits": [each.text for each in drift.drift_of(check) if not each.is_stopped],
+        "edits": [each.text for each in check_report.drift_of(check) if not each.is_stopped],
         "notes": [printable(each["text"]) for each in lines_of(check, "application") if each["code"] == writable],
         "applications": running.applications_as_json(states, opened.fact(host, RunningImages) if states else {}),
         "deploys": running.deploys_as_json(history),

@@ -33,8 +33,8 @@ from pyinfra_deploy.operations import DIFFERENCES, LAST_CHECK, installed, is_hea
 from pyinfra_deploy.outcome import KEY_REMEDY, HostWarning, Outcome, State, warnings_of
 from pyinfra_deploy.planning.waves import LARGEST
 from pyinfra_deploy.remote import comparison
+from pyinfra_deploy.remote.comparison import UnknownAnswerError
 from pyinfra_deploy.remote.script import UnusableHostError, one_line, printable
-from pyinfra_deploy.remote.unknown import UnknownAnswerError
 from pyinfra_deploy.ssh import connections, paramiko_connections
 from pyinfra_deploy.ssh.advice import as_root_on
 from pyinfra_deploy.ssh.connector import Connector

@@ -1,6 +1,6 @@
 """The steps for a host's applications: choose them before the package starts one, and install Compose."""
 
-from collections.abc import Mapping
+from collections.abc import Callable, Collection, Mapping
 from typing import Any
 
 from pyinfra.api.operation import OperationMeta, operation
@@ -10,12 +10,30 @@ from pyinfra_deploy import operations
 from pyinfra_deploy.facts import Check, LacksCompose
 from pyinfra_deploy.inventory.data import APPLICATIONS, NOT_SET, SETTINGS, applications_of, key_of, settings_lines
 from pyinfra_deploy.inventory.instructions import instructions_in
+from pyinfra_deploy.remote.check_report import Drift
 from pyinfra_deploy.remote.comparison import known
 from pyinfra_deploy.steps.names import CHOOSE, COMPOSE
 
+_SPARED = "consul_docker_host_spared"
 # The state of each application before the steps, by which `cdh deploy` plans its waves.
 STATES = "consul_docker_host_applications"
 # The host's latest check, whose warnings about applications and data `cdh deploy` shows.
+
+
+def sparing(steps: Callable[[], object], planned: Mapping[str, Collection[Drift]]) -> Callable[[], object]:
+    """Return steps that do not wait for an application that the accepted plan has found stopped, while it stays so."""
+
+    def add_steps() -> object:
+        stopped = (each for each in planned.get(host.name, ()) if each.is_stopped)
+        host.connector_data[_SPARED] = tuple(f"{each.code}:{each.application}" for each in stopped)
+        return steps()
+
+    return add_steps
+
+
+def spared_lines() -> tuple[str, ...]:
+    """Return the lines of the current host's check that may be broken, each as CODE:APPLICATION."""
+    return tuple(host.connector_data.get(_SPARED, ()))
 
 
 def note_states() -> None:

@@ -16,7 +16,7 @@ from host_program.system.files import read_text
 LAN, WAN = "serf/local.keyring", "serf/remote.keyring"
 
 
-def stored(host: Host, config: Effective) -> list[str]:
+def read_keyring(host: Host, config: Effective) -> list[str]:
     """Return the keys, first the one that the agent sends with; empty if it stores none."""
     place = data.directory(host, config)
     if not place or config.get("disable_keyring_file") is True:
@@ -30,7 +30,7 @@ def stored(host: Host, config: Effective) -> list[str]:
 
 def prepare_start(host: Host, config: Effective) -> None:
     """Let a member start with its own key alone, unless the cluster has that key and sends with another one."""
-    if config.config.text("encrypt") not in stored(host, config)[1:]:
+    if config.config.text("encrypt") not in read_keyring(host, config)[1:]:
         discard(host, config)
 
 

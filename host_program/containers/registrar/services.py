@@ -2,17 +2,23 @@
 
 from __future__ import annotations
 
+import contextlib
+from collections.abc import Collection, Iterator
+
 from host_program.consul import access, api
-from host_program.consul.admin.instances import output_of
-from host_program.containers.registrar import UnansweredError, engine, forget, options, routes, sharing
+from host_program.consul.admin.instances import AT_ONCE, Reader, output_of
+from host_program.containers.registrar import UnansweredError, engine, forget, options, routes
 from host_program.containers.registrar.catalogue import Catalogue
 from host_program.containers.registrar.checks import join_port
-from host_program.containers.registrar.contract import Service
+from host_program.containers.registrar.contract import Service, fold
 from host_program.containers.registrar.main import Registrar, left_out, wanted
 from host_program.containers.registrar.synced import Synced
-from host_program.settings import Host
+from host_program.settings import SET, Host
 from host_program.system.output import Failure, say, say_json, say_table, shorten
+from host_program.system.threads import for_each
 
+PROJECT = "docker-project"
+SECONDS = 2.0
 HEADINGS = ("CONTAINER", "SERVICE", "ADDRESS", "HEALTH", "CONSUL", "ID")
 REGISTERED, MISSING, UNSYNCED, HIDDEN, UNVERIFIED = "registered", "missing", "agent only", "not in DNS", "unverified"
 NOTES = {
@@ -26,6 +32,35 @@ IMAGE = (
     "with REGISTRATOR_ENGINE=image, Registrator publishes every variable SERVICE_* as metadata, also a secret, and "
     "ignores TAG_LABELS; the lines above compare Consul with what the engine native would register"
 )
+
+
+def describe_shared_names(host: Host, services: Collection[Service]) -> Iterator[str]:
+    """Yield a line for each name that a container here has by default, and that another project has on any host."""
+    projects: dict[str, set[str]] = {fold(each.name): set() for each in services if _is_by_default(each)}
+    for service in services:
+        if PROJECT in service.meta and fold(service.name) in projects:
+            projects[fold(service.name)].add(service.meta[PROJECT])
+    reader = Reader(host, SECONDS)
+
+    def add_others(name: str) -> None:
+        # A catalogue that cannot be read has a note of its own.
+        with contextlib.suppress(Failure, KeyError, TypeError, AttributeError):
+            projects[name] = projects[name] | {
+                each.meta[PROJECT] for each in reader.named(name) if PROJECT in each.meta
+            }
+
+    for_each(add_others, list(projects), at_once=AT_ONCE, seconds=2 * SECONDS)
+    options = f"{host.values['REGISTRATOR_OPTIONS']} -name-from project-service".strip()
+    for name, owners in sorted(projects.items()):
+        if len(owners) > 1:
+            yield (
+                f"{name} is the name of containers of several projects ({shorten(', '.join(sorted(owners)))}), so a "
+                f"look-up may get any of them; set SERVICE_NAME, or: {SET} REGISTRATOR_OPTIONS='{options}'"
+            )
+
+
+def _is_by_default(service: Service) -> bool:
+    return PROJECT in service.meta and not service.is_named
 
 
 def main(host: Host, *, is_json: bool) -> int:
@@ -90,7 +125,7 @@ def main(host: Host, *, is_json: bool) -> int:
         notes += [f"{name}: {each.name} has a TTL check, and {fault}" for name, each in with_ttl]
     is_native = host.values["REGISTRATOR_ENGINE"] == "native"
     notes += [*options.faults(host), *options.differences(host)] if is_native else [IMAGE]
-    notes += sharing.notes(host, services.values())
+    notes += describe_shared_names(host, services.values())
     if is_json:
         say_json(
             {"version": 1, "services": rows, "not_published": reasons, "without_container": ghosts, "notes": notes}

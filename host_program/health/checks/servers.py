@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
 from host_program.consul import releases
-from host_program.consul.redundancy import HAD_THREE
+from host_program.consul.quorum import HAD_THREE
 from host_program.health.finding import Finding, ok, warn
 from host_program.health.probes.servers import Servers
 from host_program.settings import SET

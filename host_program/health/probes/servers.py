@@ -6,7 +6,7 @@ from typing import Any, NamedTuple
 
 from host_program.consul import api, mixed
 from host_program.consul.api import ALIVE, Answer
-from host_program.consul.redundancy import REDUNDANT, had_three
+from host_program.consul.quorum import REDUNDANT, had_three_servers
 from host_program.health.probes.consul import Agent
 from host_program.settings import Host
 from host_program.system.http import with_port
@@ -50,7 +50,7 @@ def probe_servers(host: Host, agent: Agent) -> Servers:
     if not peers or not isinstance(peers, list):
         return Servers()
     members = api.ask(host, "agent/members", at=agent.place).value if agent.itself.is_ok else None
-    has_shrunk = bool(host.member) and len(peers) < REDUNDANT and had_three(host)
+    has_shrunk = bool(host.member) and len(peers) < REDUNDANT and had_three_servers(host)
     return compare([str(each) for each in peers], members, agent.itself)._replace(had_three=has_shrunk)
 
 

@@ -14,7 +14,7 @@ from consul_docker_host.core.report import fitted, say, stage, table, warn_fitte
 from consul_docker_host.core.run import end_running
 from consul_docker_host.core.workspace import Workspace, content_key, file_digest, fresh_folder, only_one
 from consul_docker_host.package import control
-from consul_docker_host.package.advice import advice
+from consul_docker_host.package.advice import list_advice
 from consul_docker_host.package.application_review import review
 from consul_docker_host.package.applications import notes_of
 from consul_docker_host.package.description import FORMATS, Format
@@ -98,7 +98,7 @@ def build(
         trees |= dict.fromkeys((artefact.name for artefact in artefacts), tree)
         # Most users have no host from user data, so only a build of nothing else gives advice for such hosts.
         is_for_user_data = targets == ("cloud-init",)
-        lines = tuple(advice(settings, has_standalone=False, is_for_user_data=is_for_user_data))
+        lines = tuple(list_advice(settings, has_standalone=False, is_for_user_data=is_for_user_data))
         lines += plan.notes
         lines += (*reviewed.lines, *of_applications.lines)
         lines += (*summary(work, artefacts, answers, choice), *leftovers(work, trees, tree))

@@ -15,7 +15,7 @@ from consul_docker_host.core.incomplete import refuse_incomplete
 from consul_docker_host.core.invocation import command
 from consul_docker_host.core.report import fitted, say, warn
 from consul_docker_host.core.workspace import Workspace, file_digest, only_one, write_text
-from consul_docker_host.package.advice import advice
+from consul_docker_host.package.advice import list_advice
 from consul_docker_host.package.plans import make_plan
 from consul_docker_host.package.standalone import UnsupportedError
 from consul_docker_host.package.standalone_settings import with_host_keys
@@ -94,8 +94,8 @@ def write_user_data(work: Workspace, settings: Settings, order: Order) -> dict[s
         warn(f"your cloud-config and {order.snippet}.yaml both write {clash}, and a host gets only one; {remedy}")
     if is_standalone:
         # The build has printed the lines that apply to every host.
-        printed = set(advice(settings, has_standalone=False))
-        for line in advice(with_host_keys(settings, order.host), has_standalone=True):
+        printed = set(list_advice(settings, has_standalone=False))
+        for line in list_advice(with_host_keys(settings, order.host), has_standalone=True):
             if line not in printed:
                 say(fitted(line))
     size = path.stat().st_size

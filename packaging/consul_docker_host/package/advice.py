@@ -12,7 +12,7 @@ NO_VERSION = (
 )
 
 
-def advice(settings: Settings, *, has_standalone: bool, is_for_user_data: bool = True) -> Iterator[str]:
+def list_advice(settings: Settings, *, has_standalone: bool, is_for_user_data: bool = True) -> Iterator[str]:
     """Yield the lines of a build; ``has_standalone``: it has written the standalone snippets."""
     has_standalone = has_standalone and is_for_user_data
     if not settings.consul.version:

@@ -18,12 +18,27 @@ from consul_docker_host.core.errors import BuildError, Mistakes
 from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.package.application_variables import as_started, host_variables
 from consul_docker_host.package.applications import Notes, project_of
-from consul_docker_host.package.ttl_checks import ttl_warnings
 from consul_docker_host.settings.model import Settings
 lazy from host_program.applications import env_file
+lazy from host_program.consul import access as host_access
 
+TTL = re.compile(r"SERVICE_(\d+_)?CHECK_TTL")
 # Of the names that a build ignores, these may be meant as content.
 LEFT_OUT = ("*.bak", "*.orig", "README.md")
+
+
+def ttl_warnings(project: Project, access: str) -> Iterator[str]:
+    """Yield a warning for each label or variable that sets a TTL check; ``access`` is consul.access."""
+    if access in host_access.REGISTERING:
+        return
+    level = f'with consul.access = "{access}"' if access else "in a cluster of init"
+    for service in project.services.values():
+        for name, value in (*service.get("labels").named().items(), *service.get("environment").named().items()):
+            if TTL.fullmatch(name):
+                yield (
+                    f"{value.place}: {name} needs the level open: {level}, the container cannot pass its check,"
+                    ' so the service stays out of DNS\n  use a healthcheck, or set consul.access = "open"'
+                )
 
 
 def review(settings: Settings, work: Workspace) -> Notes:

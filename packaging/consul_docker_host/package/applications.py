@@ -24,7 +24,7 @@ from consul_docker_host.package.harmless import Suspects, collecting
 from consul_docker_host.package.line_ends import check_line_ends
 from consul_docker_host.package.overlay_files import Found, list_overlay
 from consul_docker_host.package.plan import APPLICATIONS, Rendered
-from consul_docker_host.package.secret_files import secret_files
+from consul_docker_host.package.secret_files import refuse_secret_files
 from consul_docker_host.package.symlinks import copy_note
 from consul_docker_host.settings.model import Application, Settings
 from consul_docker_host.settings.sources import PROJECT_FILE, Source, parse_toml
@@ -170,7 +170,7 @@ def _exposed(
     values = _values(application)
     yield from packaged_databases(project, (values, {**values, **settings.test.variables}), suspects)
     found = _list(application, settings, work)
-    yield from secret_files(work, work.project / application.directory, found, suspects, removal)
+    yield from refuse_secret_files(work, work.project / application.directory, found, suspects, removal)
 
 
 def _beside(application: Application, project: Project, settings: Settings) -> list[Rendered]:

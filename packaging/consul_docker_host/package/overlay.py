@@ -16,7 +16,7 @@ from consul_docker_host.package.harmless import PUBLIC, Suspects, collecting
 from consul_docker_host.package.line_ends import check_line_ends
 from consul_docker_host.package.overlay_files import Found, list_overlay
 from consul_docker_host.package.plan import MOVED, Entry, Rendered
-from consul_docker_host.package.secret_files import secret_files
+from consul_docker_host.package.secret_files import refuse_secret_files
 from consul_docker_host.package.secret_variables import is_env_file, secrets_of_env_file
 from consul_docker_host.package.templates import render_own_template, template_variables
 from consul_docker_host.settings.model import Settings
@@ -113,7 +113,7 @@ def _render(
             mode = modes.get(path, 0o755 if file.is_executable else 0o644)
             files[path] = Rendered(path=path, content=content, mode=mode, origin=origin, replaces=path in replacing)
             mistakes.errors += check_line_ends(files[path])
-    mistakes.errors += secret_files(work, directory, found, suspects, lambda _: TO_SECRETS)
+    mistakes.errors += refuse_secret_files(work, directory, found, suspects, lambda _: TO_SECRETS)
     mistakes.errors += _nested(origins)
     mistakes.errors += _unused("modes", settings.overlay.modes, origins)
     mistakes.errors += _unused("replace", settings.overlay.replace, origins)

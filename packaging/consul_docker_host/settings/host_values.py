@@ -49,7 +49,7 @@ def refuse_join_conflicts(found: Mapping[str, str], settings: Settings) -> None:
     lines = [field for field in join_tokens.DECIDED if keys[field].name in found and field != "role"]
     merged |= dict.fromkeys(lines, "a line")
     mistakes = Mistakes()
-    for field, source in join_tokens.conflicts(merged):
+    for field, source in join_tokens.find_conflicts(merged):
         name, token = keys[field].name, keys[source].name
         place = f"--host {name}" if name in found else f"consul.{field}"
         other = f"remove --host {token}" if token in found else f"add --host {token}="

@@ -16,7 +16,7 @@ DECIDED = {
 }
 
 
-def conflicts(consul: Mapping[str, object]) -> Iterator[tuple[str, str]]:
+def find_conflicts(consul: Mapping[str, object]) -> Iterator[tuple[str, str]]:
     """Yield each key of the table [consul] that contradicts joining by a token, with the key that names the token."""
     sources = [name for name in SOURCES if consul[name]]
     if sources:

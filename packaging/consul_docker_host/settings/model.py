@@ -218,7 +218,7 @@ class Consul(Table):
             yield Fault("alt_domain", f"{self.alt_domain!r} is the same as domain; leave it empty", ("domain",))
         for name, remedy in decided_keys(self.extra):
             yield Fault(f"extra.{name}", remedy if name in NEVER else f"is decided by this package; {remedy}")
-        for name, source in join_tokens.conflicts(dict(self)):
+        for name, source in join_tokens.find_conflicts(dict(self)):
             yield Fault(name, f"cannot be combined with {source}, whose token decides it; remove one", (source,))
         for name in ("agent_token_file", "dns_token_file", "services_token_file"):
             if getattr(self, name) and self.acl == "off":

@@ -6,7 +6,7 @@ import time
 import pytest
 
 from host_program.cluster import pki
-from host_program.cluster.expired_ca import extend_if_expired
+from host_program.cluster.pki import extend_if_expired
 from host_program.system.output import Failure
 from tests.host.cluster.member_kit import new_host
 from tests.host.judge import consul_program

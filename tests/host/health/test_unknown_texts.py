@@ -7,7 +7,7 @@ import pytest
 
 from host_program.cluster import fetch
 from host_program.cluster.join_token import JoinToken
-from host_program.consul import api, redundancy
+from host_program.consul import api, quorum
 from host_program.health.checks import dns
 from host_program.health.probes import join
 from host_program.system.output import Failure
@@ -103,5 +103,5 @@ def test_the_key_for_three_servers_has_a_value(monkeypatch):
     sent = []
     monkeypatch.setattr(api, "read_token", lambda *_: "")
     monkeypatch.setattr(api, "fetch", lambda *_, content=b"", **__: sent.append(content))
-    redundancy.note_count(None, 3)
+    quorum.note_server_count(None, 3)
     assert sent == [b"1"]

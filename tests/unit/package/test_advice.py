@@ -2,7 +2,7 @@
 
 import pytest
 
-from consul_docker_host.package.advice import advice
+from consul_docker_host.package.advice import list_advice
 from consul_docker_host.settings.load import project_settings
 from tests.unit.kit import inv
 
@@ -28,7 +28,7 @@ LOST = "Consul before 1.17 has no acl.tokens.dns: "
 )
 def test_the_lines_follow_the_settings(shared_work, tmp_path, text, has_standalone, starts):
     (tmp_path / "my.toml").write_text(text)
-    lines = list(advice(project_settings(shared_work, tmp_path / "my.toml"), has_standalone=has_standalone))
+    lines = list(list_advice(project_settings(shared_work, tmp_path / "my.toml"), has_standalone=has_standalone))
     assert len(lines) == len(starts)
     assert all(map(str.startswith, lines, starts, strict=True)), lines
 

@@ -4,8 +4,7 @@ import pytest
 
 from consul_docker_host.core.run import run
 from pyinfra_deploy.facts import HostSettings, InstalledPackage, IsApplied, PlacedFiles
-from pyinfra_deploy.remote.comparison import Question, SeveralOutputs, answers
-from pyinfra_deploy.remote.unknown import ForeignOutputError
+from pyinfra_deploy.remote.comparison import ForeignOutputError, Question, SeveralOutputs, answers
 
 OUTPUTS = [
     ("printf 'a\\nb\\n'", ["a", "b"]),

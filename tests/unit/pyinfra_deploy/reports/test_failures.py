@@ -2,7 +2,7 @@
 
 import pytest
 
-from pyinfra_deploy.reports.failures import EarlyFailures
+from pyinfra_deploy.reports.progress import EarlyFailures
 
 WAITING = "  the deploy keeps waiting, because it may still recover; you can interrupt with Ctrl-C"
 

@@ -1,6 +1,6 @@
 """What a removal leaves: the programs by name, and where they serve the network."""
 
-from pyinfra_deploy.reports.left import described
+from pyinfra_deploy.reports.left import describe_left
 
 
 def test_equal_hosts_share_a_line_and_open_ports_are_named() -> None:
@@ -9,7 +9,7 @@ def test_equal_hosts_share_a_line_and_open_ports_are_named() -> None:
         "b": {"dnsmasq": "0.0.0.0:53 [::]:53 "},
         "c": {"consul": "", "dockerd": ""},
     }
-    assert list(described(found)) == [
+    assert list(describe_left(found)) == [
         "a, c: still installed: consul, dockerd",
         "b: still installed: dnsmasq (serves 0.0.0.0:53, [::]:53)",
     ]

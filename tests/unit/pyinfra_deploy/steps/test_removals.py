@@ -4,8 +4,8 @@ import shutil
 
 import pytest
 
-from pyinfra_deploy.inventory.package_metadata import metadata_of
-from pyinfra_deploy.steps.removals import SimulatedInstallation, Simulation, encoded_files
+from pyinfra_deploy.inventory.content import metadata_of
+from pyinfra_deploy.observing.host_removals import SimulatedInstallation, Simulation, encoded_files
 from tests.support.apt_root import AptRoot
 from tests.unit.pyinfra_deploy.remote.test_script import log_of, logging, on_host
 
