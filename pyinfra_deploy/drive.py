@@ -6,7 +6,6 @@ from contextlib import contextmanager
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
-from typing import Any
 
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.report import say
@@ -15,7 +14,7 @@ from pyinfra_deploy.clusters.default_kind import secure_by_default
 from pyinfra_deploy.clusters.gossip import change_keys, names_all_keys
 from pyinfra_deploy.clusters.lock import lock_clusters
 from pyinfra_deploy.clusters.new_key import make_keys
-from pyinfra_deploy.clusters.rotation import Rotation, StoppedError
+from pyinfra_deploy.clusters.rotation import Rotation
 from pyinfra_deploy.executing.admission import Admission
 from pyinfra_deploy.executing.confirmation import confirm_removal
 from pyinfra_deploy.executing.history import Recorder
@@ -24,7 +23,7 @@ from pyinfra_deploy.executing.rollback_steps import rolled_back
 from pyinfra_deploy.executing.rollout import Rollout
 from pyinfra_deploy.host import consul_docker_host, consul_docker_host_removed
 from pyinfra_deploy.inventory.data import Hosts
-from pyinfra_deploy.outcome import as_json, summary
+from pyinfra_deploy.outcome import DeployStoppedError, as_json, summary
 from pyinfra_deploy.planning.plan import NO_LEADER, Plan
 from pyinfra_deploy.planning.risks import Verdict
 from pyinfra_deploy.reports import inventory_keys
@@ -94,10 +93,11 @@ def deploy(asked: Asked, hosts: Hosts, sizes: tuple[str, ...], everyone: Hosts) 
             tell=show_step,
             say=show_line,
             show_plan=(lambda _line: None) if asked.json else show_line,
-            prepare=keys.prepare if is_deploy else str,
         )
         recorder = Recorder(say=show_line, inventory=Path(asked.inventory).name)
         rollout.tell = _with_early_failures(asked, rollout, recorder)
+        if is_deploy:
+            rollout.prepare = keys.prepare
         if not is_removal:
             rollout.begin = partial(begin, rollout, keys, recorder)
         try:
@@ -125,12 +125,10 @@ def _with_early_failures(asked: Asked, rollout: Rollout, recorder: Recorder) -> 
     return EarlyFailures(show_step=rollout.tell, say=at_once, way_back=way_back).tell
 
 
-def begin(rollout: Rollout, keys: GossipKeys, recorder: Recorder) -> str:
-    """Do what precedes the first wave of an accepted plan; return why the deploy must stop."""
-    refusal = keys.change()
-    if not refusal:
-        recorder.begin(rollout)
-    return refusal
+def begin(rollout: Rollout, keys: GossipKeys, recorder: Recorder) -> None:
+    """Do what precedes the first wave of an accepted plan."""
+    keys.change()
+    recorder.begin(rollout)
 
 
 def run_rollout(rollout: Rollout, asked: Asked, recorder: Recorder) -> None:
@@ -151,7 +149,7 @@ def run_rollout(rollout: Rollout, asked: Asked, recorder: Recorder) -> None:
         rollout.stop(f"{refusal.reason}\nstopped before the first host")
         return
     _forget(rollout, admission.ignored)
-    with guarded({**rollout.hosts, **rollout.secure_servers}, asked, rollout.say) as rollout.fault:
+    with guarded({**rollout.hosts, **rollout.secure_servers}, asked, rollout.say) as rollout.renew_lock:
         if is_unchanged:
             recorder.begin(rollout)
         else:
@@ -208,19 +206,20 @@ class GossipKeys:
     say: Callable[[str], None]
     is_change_due: bool = False
 
-    def prepare(self) -> str:
-        """Find out whether a cluster needs another key, and make those of new clusters; return a refusal."""
-        changes: list[str] = []
-        refusal = change_keys(self.hosts, dry=True, tell=self.tell, say=changes.append)
-        self.is_change_due = bool(changes)
-        for line in changes:
-            self.say(line)
-        options: dict[str, Any] = {"dry": self.asked.dry, "tell": self.tell, "say": self.say}
-        return refusal or make_keys(self.hosts, self.everyone, Path(self.asked.inventory), **options)
+    def prepare(self) -> None:
+        """Find out whether a cluster needs another key, and make those of new clusters."""
+        change_keys(self.hosts, dry=True, tell=self.tell, say=self._announce_change)
+        inventory = Path(self.asked.inventory)
+        make_keys(self.hosts, self.everyone, inventory, dry=self.asked.dry, tell=self.tell, say=self.say)
 
-    def change(self) -> str:
-        """Give the clusters their new keys; return why that has failed."""
-        return change_keys(self.hosts, dry=False, tell=self.tell, say=self.say) if self.is_change_due else ""
+    def _announce_change(self, line: str) -> None:
+        self.is_change_due = True
+        self.say(line)
+
+    def change(self) -> None:
+        """Give the clusters their new keys."""
+        if self.is_change_due:
+            change_keys(self.hosts, dry=False, tell=self.tell, say=self.say)
 
 
 def rotate(asked: Asked, hosts: Hosts) -> int:
@@ -235,7 +234,7 @@ def rotate(asked: Asked, hosts: Hosts) -> int:
         rotation = Rotation(hosts=hosts, expel=expel, is_forced=asked.force, tell=show_step, say=show_line)
         try:
             rotation.run()
-        except StoppedError as error:
+        except DeployStoppedError as error:
             stopped = f"stopped: {error}"
     for name, reason in rotation.left_out.items():
         say(f"{name}: {reason}, so it gets no new secrets")
@@ -244,10 +243,10 @@ def rotate(asked: Asked, hosts: Hosts) -> int:
 
 
 @contextmanager
-def guarded(hosts: Hosts, asked: Asked, show_line: Callable[[str], None] = say) -> Iterator[Callable[[], str]]:
-    """Hold the clusters' lock while hosts are changed; yield a function that returns why it was lost, or nothing."""
+def guarded(hosts: Hosts, asked: Asked, show_line: Callable[[str], None] = say) -> Iterator[Callable[[], None]]:
+    """Hold the clusters' lock while hosts are changed; yield the function that renews it."""
     if asked.dry:
-        yield lambda: ""
+        yield lambda: None
         return
     with lock_clusters(hosts, asked.action, tell=silent, say=show_line) as lock:
-        yield lock.fault
+        yield lock.renew

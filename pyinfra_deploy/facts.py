@@ -65,10 +65,7 @@ class Content(FactBase[dict[str, str]]):
         """Return the lines as a mapping."""
         return {family: digest for family, _, digest in (line.partition(" ") for line in output)}
 
-    @staticmethod
-    def default() -> dict[str, str]:
-        """Return the value for a host without the package."""
-        return {}
+    default = dict  # for a host without the package
 
 
 class MissingPackages(FactBase[list[str]]):
@@ -82,10 +79,7 @@ class MissingPackages(FactBase[list[str]]):
         """Return the packages."""
         return output
 
-    @staticmethod
-    def default() -> list[str]:
-        """Return the value for a host that has all of them."""
-        return []
+    default = list  # for a host that has all of them
 
 
 class PlacedFiles(FactBase[dict[str, str]]):
@@ -99,10 +93,7 @@ class PlacedFiles(FactBase[dict[str, str]]):
         """Return the lines as a mapping."""
         return dict(line.split("|", 1) for line in output if "|" in line)
 
-    @staticmethod
-    def default() -> dict[str, str]:
-        """Return the value for a host that gives no answer."""
-        return {}
+    default = dict
 
 
 class _Lines(FactBase[list[str]]):
@@ -110,10 +101,7 @@ class _Lines(FactBase[list[str]]):
         """Return the lines."""
         return [script.one_line(line) for line in output]
 
-    @staticmethod
-    def default() -> list[str]:
-        """Return the value for a host that prints nothing."""
-        return []
+    default = list  # for a host that prints nothing
 
 
 class OtherSecrets(_Lines):
@@ -159,10 +147,7 @@ class PackagedFiles(FactBase[list[str]]):
         """Return the paths."""
         return output
 
-    @staticmethod
-    def default() -> list[str]:
-        """Return the value for a host that gives no answer."""
-        return []
+    default = list
 
 
 class HostSettings(FactBase[str]):
@@ -172,10 +157,7 @@ class HostSettings(FactBase[str]):
         """Print the file."""
         return script.command("settings-read.sh", SETTINGS_FILE)
 
-    @staticmethod
-    def default() -> str:
-        """Return the text of a missing file."""
-        return ""
+    default = str  # for a missing file
 
 
 class IsApplied(FactBase[bool]):
@@ -189,10 +171,7 @@ class IsApplied(FactBase[bool]):
         """Return whether no file is newer."""
         return output == ["asked"]
 
-    @staticmethod
-    def default() -> bool:
-        """Return the value for a host that gives no answer."""
-        return False
+    default = bool
 
 
 class OutdatedAgent(FactBase[list[str]]):
@@ -209,10 +188,7 @@ class OutdatedAgent(FactBase[list[str]]):
         except ValueError, KeyError, TypeError:
             return []
 
-    @staticmethod
-    def default() -> list[str]:
-        """Return the value for a host that gives no answer."""
-        return []
+    default = list
 
 
 class RunsServer(FactBase[bool]):
@@ -226,10 +202,7 @@ class RunsServer(FactBase[bool]):
         """Return whether the second line is there."""
         return "server" in output[1:]
 
-    @staticmethod
-    def default() -> bool:
-        """Return the value for a host that gives no answer; the next step finds out why it gives none."""
-        return False
+    default = bool
 
 
 class ConsulProgram(FactBase[str]):
@@ -260,10 +233,7 @@ class LacksCompose(FactBase[bool]):
         """Return whether the word is there."""
         return output == ["missing"]
 
-    @staticmethod
-    def default() -> bool:
-        """Return the value for a host that prints nothing."""
-        return False
+    default = bool  # for a host that prints nothing
 
 
 class ConsulProgramVersion(FactBase[str]):
@@ -277,10 +247,7 @@ class ConsulProgramVersion(FactBase[str]):
         """Return the version."""
         return script.one_line(output[-1]) if len(output) > 1 else ""
 
-    @staticmethod
-    def default() -> str:
-        """Return the value for a host that gives no answer; the next step finds out why it gives none."""
-        return ""
+    default = str
 
 
 class ConsulPin(FactBase[str]):
@@ -294,10 +261,7 @@ class ConsulPin(FactBase[str]):
         """Return the version."""
         return script.one_line(output[0])
 
-    @staticmethod
-    def default() -> str:
-        """Return the value for a host without a pin."""
-        return ""
+    default = str  # for a host without a pin
 
 
 class OfferedConsul(FactBase[list[str]]):
@@ -311,10 +275,7 @@ class OfferedConsul(FactBase[list[str]]):
         """Return the versions."""
         return [script.one_line(line) for line in output if line.strip()]
 
-    @staticmethod
-    def default() -> list[str]:
-        """Return the value for a host whose repositories have none."""
-        return []
+    default = list  # for a host whose repositories have none
 
 
 class LeftPrograms(FactBase[dict[str, str]]):
@@ -328,10 +289,7 @@ class LeftPrograms(FactBase[dict[str, str]]):
         """Return the lines as a mapping."""
         return {name: places for name, _, places in (script.one_line(line).partition(" ") for line in output[1:])}
 
-    @staticmethod
-    def default() -> dict[str, str]:
-        """Return the value for a host that gives no answer."""
-        return {}
+    default = dict
 
 
 class Itself(FactBase[dict[str, Any]]):
@@ -349,10 +307,7 @@ class Itself(FactBase[dict[str, Any]]):
             return {}
         return answer if isinstance(answer, dict) else {}
 
-    @staticmethod
-    def default() -> dict[str, Any]:
-        """Return the value for a host that gives no answer."""
-        return {}
+    default = dict
 
 
 class AgentStart(FactBase[str]):
@@ -366,10 +321,7 @@ class AgentStart(FactBase[str]):
         """Return the lines."""
         return " ".join(output) if "ActiveState=active" in output else ""
 
-    @staticmethod
-    def default() -> str:
-        """Return the value for a host without systemd."""
-        return ""
+    default = str  # for a host without systemd
 
 
 class SeenMembers(FactBase[dict[str, str]]):
@@ -384,10 +336,7 @@ class SeenMembers(FactBase[dict[str, str]]):
         lines = (script.one_line(line).partition(" ") for line in output if not line.startswith(script.UNUSABLE))
         return {node: state for node, _, state in lines}
 
-    @staticmethod
-    def default() -> dict[str, str]:
-        """Return the value for a host that gives no answer."""
-        return {}
+    default = dict
 
 
 class Check(FactBase[dict[str, Any] | None]):
@@ -418,7 +367,4 @@ class Api(FactBase[str]):
         script.raise_unusable(output)
         return "\n".join(output)
 
-    @staticmethod
-    def default() -> str:
-        """Return the value for a host that gives no answer."""
-        return ""
+    default = str

@@ -13,6 +13,10 @@ lazy from host_program.health import codes as host_codes
 lazy from host_program.health import postponed
 
 
+class DeployStoppedError(Exception):
+    """Stops a deploy or a rotation before its next change; the text is the reason."""
+
+
 class State(StrEnum):
     """The final state of a host."""
 

@@ -6,6 +6,7 @@ from pathlib import Path
 
 from pyinfra_deploy.clusters.lock import TOKEN
 from pyinfra_deploy.inventory.data import Hosts, has_membership, secret_text
+from pyinfra_deploy.outcome import DeployStoppedError
 from pyinfra_deploy.planning.waves import by_datacenter
 from pyinfra_deploy.ssh.session import Tell, first_answer
 from pyinfra_deploy.steps.gossip import ChangedGossipKey, GossipKey
@@ -56,14 +57,14 @@ def key_mistakes(hosts: Hosts) -> list[str]:
     return mistakes
 
 
-def change_keys(hosts: Hosts, *, dry: bool, tell: Tell, say: Callable[[str], None]) -> str:
-    """Change the key of each cluster that uses another one; return why no host may be changed, empty if all may."""
+def change_keys(hosts: Hosts, *, dry: bool, tell: Tell, say: Callable[[str], None]) -> None:
+    """Change the key of each cluster that uses another one; raise DeployStoppedError if no host may be changed."""
     for datacenter, ours in keyed_clusters(hosts).items():
         prefix = f"{datacenter}: " if datacenter else ""
         stdin = f"{os.environ.get(TOKEN, '')}\n{key_of(ours)}\n"
         state = first_answer(ours, GossipKey, tell, stdin=stdin)
         if state in DIVIDING:
-            return f"{prefix}{DIVIDING[state]}"
+            raise DeployStoppedError(f"{prefix}{DIVIDING[state]}")
         if state != "other":
             continue
         if dry:
@@ -75,6 +76,5 @@ def change_keys(hosts: Hosts, *, dry: bool, tell: Tell, say: Callable[[str], Non
             remedy = f'{TOKEN} in the environment may name a token with keyring = "write"'
             if "nodes reported success" in reason:
                 remedy = "repeat the deploy when every member answers; consul members lists them"
-            return f"{prefix}the cluster did not accept the new gossip key: {reason}: {remedy}"
+            raise DeployStoppedError(f"{prefix}the cluster did not accept the new gossip key: {reason}: {remedy}")
         say(f"{prefix}the cluster uses the new gossip key, on all members")
-    return ""

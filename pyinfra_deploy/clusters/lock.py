@@ -11,6 +11,7 @@ from typing import Any
 
 from consul_docker_host.core.errors import BuildError
 from pyinfra_deploy.inventory.data import Hosts
+from pyinfra_deploy.outcome import DeployStoppedError
 from pyinfra_deploy.planning.waves import by_datacenter
 from pyinfra_deploy.ssh.advice import as_root_on
 from pyinfra_deploy.ssh.session import Tell, first_answer, names_of
@@ -100,17 +101,16 @@ class DeployLock:
         name = (*names_of(hosts, "server"), *hosts)[0]
         return f"{as_root_on(name, hosts[name])} consul-docker-host consul kv delete {KEY}"
 
-    def fault(self) -> str:
-        """Renew the locks; return why the deploy must stop, empty if it may continue."""
+    def renew(self) -> None:
+        """Renew the locks; raise DeployStoppedError if one is lost."""
         for datacenter, session in self.held.items():
             answer = self.question(datacenter, RenewedLock, who=self.holder, session=session)
             if answer is None or answer.state == "refused":
                 continue  # it is unknown whether the lock is held, and a fleet is not left half changed for that
             if answer.state != "held":
                 holder = holder_of(answer.text) if answer.state == "taken" else answer.text
-                return f"the lock {KEY} was lost to {holder}"
+                raise DeployStoppedError(f"the lock {KEY} was lost to {holder}")
             self.held[datacenter] = answer.text
-        return ""
 
     def give_back(self) -> None:
         """Release the locks."""

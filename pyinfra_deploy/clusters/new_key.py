@@ -16,6 +16,7 @@ from pyinfra.api.host import Host
 from pyinfra_deploy.facts import HostSettings
 from pyinfra_deploy.inventory.data import OPEN_GOSSIP, Hosts, has_membership
 from pyinfra_deploy.inventory.instructions import instructions_in
+from pyinfra_deploy.outcome import DeployStoppedError
 from pyinfra_deploy.planning.waves import by_datacenter
 from pyinfra_deploy.remote.script import UnusableHostError
 from pyinfra_deploy.ssh.session import Session, Tell, ask, names_of
@@ -60,8 +61,8 @@ def add_key(hosts: Hosts, names: Iterable[str], path: Path) -> None:
 
 def make_keys(
     hosts: Hosts, everyone: Hosts, inventory: Path, *, dry: bool, tell: Tell, say: Callable[[str], None]
-) -> str:
-    """Make the key of each cluster that this deploy founds; return why no host may be changed, empty if all may.
+) -> None:
+    """Make the key of each cluster that this deploy founds; raise DeployStoppedError if no host may be changed.
 
     ``everyone``: all hosts of the inventory, because a server that ``--limit`` leaves out may have a cluster.
     """
@@ -73,7 +74,7 @@ def make_keys(
             say(f"{prefix}gossip is not encrypted; no key is made, because {reason}")
         if reason or not is_due:
             if names := new_without_key(ours, tell):
-                return f"{prefix}{', '.join(names)}: {NEEDS_KEY}"
+                raise DeployStoppedError(f"{prefix}{', '.join(names)}: {NEEDS_KEY}")
             continue
         path = key_file(inventory, datacenter)
         if dry:
@@ -82,11 +83,11 @@ def make_keys(
         try:
             write_key(path)
         except OSError as error:
-            return f"{path}: {error.strerror}; set cdh_gossip_key to a file with a key of yours (consul keygen)"
+            remedy = "set cdh_gossip_key to a file with a key of yours (consul keygen)"
+            raise DeployStoppedError(f"{path}: {error.strerror}; {remedy}") from None
         add_key(hosts, ours, path)
         say(f"{prefix}made the gossip key of the new cluster: {path}")
         say("  keep a copy where you keep secrets: whoever deploys to this cluster next needs it")
-    return ""
 
 
 def new_without_key(hosts: Hosts, tell: Tell) -> list[str]:

@@ -12,15 +12,12 @@ from pyinfra_deploy.clusters.cluster import NoTokenError, entry_for, invited, me
 from pyinfra_deploy.facts import Api
 from pyinfra_deploy.inventory.data import Hosts
 from pyinfra_deploy.inventory.instructions import Entry, Instructions, instructions_in, with_instructions
+from pyinfra_deploy.outcome import DeployStoppedError
 from pyinfra_deploy.planning.waves import by_datacenter
 from pyinfra_deploy.ssh.session import Tell, ask, first_answer, names_of, silent
 from pyinfra_deploy.steps.cluster import CommandResult
 
 NAMING_KEYS = ("ssh_hostname", "cdh_node_name", "cdh_host_ip")
-
-
-class StoppedError(Exception):
-    """A rotation cannot go on; the text is the reason."""
 
 
 @dataclass(kw_only=True)
@@ -35,10 +32,12 @@ class Rotation:
     left_out: dict[str, str] = field(default_factory=dict)
 
     def run(self) -> None:
-        """Rotate each cluster; raise StoppedError at the first one that cannot be finished."""
+        """Rotate each cluster; raise DeployStoppedError at the first one that cannot be finished."""
         clusters = by_datacenter(self.hosts).values()
         if self.expel and len(clusters) > 1:
-            raise StoppedError("--expel needs an inventory of one datacenter, because node names are those of one")
+            raise DeployStoppedError(
+                "--expel needs an inventory of one datacenter, because node names are those of one"
+            )
         for group in clusters:
             entry = self.entry_of(group)
             server = {entry.servers[0]: group[entry.servers[0]]}
@@ -56,27 +55,29 @@ class Rotation:
         self.tell("", "")
         entry = entry_for(group, servers, clients)
         if entry.is_new or not entry.cluster:
-            raise StoppedError("no server of the inventory answers that it is in a cluster of init")
+            raise DeployStoppedError("no server of the inventory answers that it is in a cluster of init")
         for name, member in {**servers, **clients}.items():
             if member is None or member.cluster != entry.cluster:
                 self.left_out[name] = f"is not in the cluster of {entry.servers[0]}" if member else "does not answer"
         disposable = {name for name in clients if group[name].get("cdh_disposable") == "yes"}
         if any(name in self.left_out and name not in disposable for name in group) and not self.is_forced:
-            raise StoppedError("nothing is changed; correct the above or the inventory, or add --force")
+            raise DeployStoppedError("nothing is changed; correct the above or the inventory, or add --force")
         return entry
 
     def refuse_expelled(self, group: Hosts, server: Hosts) -> None:
-        """Raise StoppedError if the inventory has a node that is to be expelled; ssh would give it the new secrets."""
+        """Stop if the inventory has a node that is to be expelled, because ssh would give it the new secrets."""
         if not self.expel:
             return
         members = json.loads(first_answer(server, Api, silent, stdin="", path="agent/members") or "[]")
         if not members:
             reason = f"{next(iter(server))} does not list the cluster's members; run consul-docker-host check there"
-            raise StoppedError(f"nothing is changed, because {reason}")
+            raise DeployStoppedError(f"nothing is changed, because {reason}")
         signs = {*self.expel, *(each["Addr"] for each in members if each["Name"] in self.expel)}
         for name, data in group.items():
             if signs & {name, name.partition(".")[0], *(data.get(key) for key in NAMING_KEYS)}:
-                raise StoppedError(f"nothing is changed; remove {name} from the inventory, because it is expelled")
+                raise DeployStoppedError(
+                    f"nothing is changed; remove {name} from the inventory, because it is expelled"
+                )
 
     def on_server(self, server: Hosts, step: str, *options: str) -> None:
         """Run `rotate` on one server, and print what it says, except its instructions for a rotation by hand."""
@@ -84,7 +85,7 @@ class Rotation:
         self.say(f"== {step}, on {name}")
         is_ok, lines = self.run_on(server, step, ("rotate", *options), lambda _: "")[name]
         if not is_ok:
-            raise StoppedError(f"{name}: {lines[-1]}")
+            raise DeployStoppedError(f"{name}: {lines[-1]}")
         for line in lines:
             if line.startswith(("The cluster accepts", "Give the new")) and "--finish" not in options:
                 break
@@ -102,7 +103,7 @@ class Rotation:
                         # `join` also fails for an item of the check. The server knows who has the secrets.
                         self.tell(name, "ok" if is_ok else f"unhealthy: {lines[-1]}")
         except NoTokenError as error:
-            raise StoppedError(str(error)) from None
+            raise DeployStoppedError(str(error)) from None
 
     def run_on(
         self, hosts: Hosts, step: str, words: Sequence[str], stdin: Callable[[Mapping[str, Any]], str]

@@ -65,7 +65,7 @@ class Recorder:
         self.time = releases.timestamp(datetime.now(UTC))
         self._records = self._records_of(rollout)
         attempts = filter(_has_news, _attempts(rollout, self.time))
-        self._begun = [(attempt, _signed(attempt.begun())) for attempt in attempts]
+        self._begun = [(attempt, _signed(attempt.revision_before_waves())) for attempt in attempts]
         self._use(self._begun)
         keepers = self._keepers(rollout)
         self._give_ids(keepers)
@@ -136,7 +136,7 @@ class Recorder:
         self._records.note_end(rollout.fleet, outcomes)
         self._use(
             [
-                (each, _signed(each.ended(begun, rollout.fleet, outcomes, has_stopped=has_stopped)))
+                (each, _signed(each.revision_after_waves(begun, rollout.fleet, outcomes, has_stopped=has_stopped)))
                 for each, begun in self._begun
             ]
         )
@@ -231,7 +231,7 @@ def _has_news(attempt: Attempt) -> bool:
     last, is_guessed, _ = revisions.latest(attempt.histories)
     if last is None or is_guessed or any(each.record.revision != last for each in attempt.histories.values()):
         return True
-    ended = attempt.ended(attempt.begun(), attempt.fleet, {}, has_stopped=False)
+    ended = attempt.revision_after_waves(attempt.revision_before_waves(), attempt.fleet, {}, has_stopped=False)
     return any(getattr(ended, key) != getattr(last, key) for key in ("build", "target", "is_accepted", "is_sound"))
 
 

@@ -13,7 +13,7 @@ from pyinfra.context import host as current
 from consul_docker_host.core.invocation import command
 from consul_docker_host.settings.secret_owners import ENV_FILE
 from pyinfra_deploy.executing.rollback_steps import deployed_selection
-from pyinfra_deploy.executing.rollout import HaltError, Rollout
+from pyinfra_deploy.executing.rollout import Rollout
 from pyinfra_deploy.facts import HostSettings, UnsetVariables
 from pyinfra_deploy.host import host_data
 from pyinfra_deploy.inventory.data import APPLICATIONS, Hosts
@@ -23,7 +23,7 @@ from pyinfra_deploy.observing.host_removals import with_rollback_removals
 from pyinfra_deploy.observing.host_state import HostState, chosen_applications
 from pyinfra_deploy.observing.kept_package import add_kept_packages
 from pyinfra_deploy.observing.new_package import NewPackage
-from pyinfra_deploy.outcome import NOT_KEPT, Outcome, State
+from pyinfra_deploy.outcome import NOT_KEPT, DeployStoppedError, Outcome, State
 from pyinfra_deploy.planning import former_release
 from pyinfra_deploy.planning.hosts import Observed, PackageChange
 from pyinfra_deploy.planning.plan import Plan
@@ -118,7 +118,7 @@ class Rollback(Rollout):
         except NoWayBackError as error:
             remedy = "\n  ".join((error.refusal.remedy, *offers))
             self.plan = Plan(refusal=error.refusal._replace(remedy=remedy))
-            raise HaltError(error.refusal.reason) from None
+            raise DeployStoppedError(error.refusal.reason) from None
 
     def choose(self) -> Release:
         """Choose the release for the hosts of each package, and return the first; stop if there is none."""

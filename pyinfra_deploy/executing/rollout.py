@@ -1,6 +1,6 @@
 """Deploy to a fleet: observe it, make the plan, check its risks, prepare the hosts, and run the waves.
 
-HaltError is the one way to stop. The next run compares the hosts again, and so resumes where this one has stopped.
+DeployStoppedError is the one way to stop. The next run compares the hosts again, and so resumes from there.
 """
 
 import time
@@ -22,7 +22,7 @@ from pyinfra_deploy.observing.members import inventory_warnings
 from pyinfra_deploy.observing.observation import Observer, has_other_package, with_catalog, with_other_hosts
 from pyinfra_deploy.observing.server_watch import ServerWatch, view_of
 from pyinfra_deploy.observing.witness import confirmed
-from pyinfra_deploy.outcome import Outcome, State, bad_names
+from pyinfra_deploy.outcome import DeployStoppedError, Outcome, State, bad_names
 from pyinfra_deploy.planning import drift
 from pyinfra_deploy.planning.fleet_warnings import differing_versions, found_versions, planned_versions, warning_lines
 from pyinfra_deploy.planning.hosts import Fleet, Observed, target_of
@@ -46,15 +46,11 @@ FRESH_SECONDS = 5.0
 FIRST = "the first host"
 
 
-class HaltError(Exception):
-    """Stops the deploy before the next wave; the text is the reason."""
-
-
 @dataclass(kw_only=True)
 class Rollout:
     """One deploy: its hosts, its steps, and the results so far.
 
-    The hooks ``prepare``, ``begin`` and ``fault`` each return why the deploy must stop, or an empty text.
+    The hooks ``prepare``, ``begin`` and ``renew_lock`` may raise DeployStoppedError.
     """
 
     hosts: Hosts
@@ -64,9 +60,9 @@ class Rollout:
     tell: Tell
     say: Callable[[str], None]
     is_removal: bool = False
-    prepare: Callable[[], str] = str  # runs before the hosts are observed
-    begin: Callable[[], str] = str  # runs before the first wave, unless the plan is refused
-    fault: Callable[[], str] = str  # runs before each wave
+    prepare: Callable[[], None] = lambda: None  # runs before the hosts are observed
+    begin: Callable[[], None] = lambda: None  # runs before the first wave, unless the plan is refused
+    renew_lock: Callable[[], None] = lambda: None  # runs before each wave
     show_plan: Callable[[str], None] = lambda _line: None
     everyone: Hosts = field(default_factory=dict)  # also the hosts that --limit leaves out
     allowed: Collection[str] = ()
@@ -96,7 +92,8 @@ class Rollout:
     def run(self) -> None:
         """Deploy to all hosts, or stop with a reason."""
         try:
-            halt_before(FIRST, self.prepare())
+            with stopping_before(FIRST):
+                self.prepare()
             self.compare()
             self.observe_cluster()
             self.make_plan()
@@ -104,9 +101,10 @@ class Rollout:
             if not self.dry:
                 self._set_up_hosts()
                 self.prepare_hosts()
-                halt_before(FIRST, self.begin())
+                with stopping_before(FIRST):
+                    self.begin()
                 self.run_waves()
-        except HaltError as halt:
+        except DeployStoppedError as halt:
             self.stop(str(halt))
         self._note_versions()
 
@@ -128,7 +126,7 @@ class Rollout:
         self.make_plan()
         try:
             self.check_plan()
-        except HaltError as halt:
+        except DeployStoppedError as halt:
             self.stop(str(halt))
         self._note_versions()
         return True
@@ -207,7 +205,7 @@ class Rollout:
         for line in risk_lines(self.plan.risks, Verdict.WARNING, Verdict.ALLOWED):
             self.say(line)
         if self.plan.refusal:
-            raise HaltError(self.plan.refusal.reason)
+            raise DeployStoppedError(self.plan.refusal.reason)
         halt_before(FIRST, not_allowed(self.plan.with_verdict(Verdict.REFUSED)))
         # Otherwise the last lines follow at once, and have them.
         if self.is_removal or (self.pending and not self.dry):
@@ -227,7 +225,7 @@ class Rollout:
                 self.done[fault.host] = replace(fault, before=version, after=version)
             refusal = set_up_refusal([each.host for each in faults])
             self.plan = replace(self.plan, refusal=refusal)
-            raise HaltError(refusal.reason)
+            raise DeployStoppedError(refusal.reason)
 
     def prepare_hosts(self) -> None:
         """Upload the package and pull the images; a client on which that fails is left out."""
@@ -268,7 +266,8 @@ class Rollout:
 
     def wave(self, names: Sequence[str], title: str) -> list[Outcome]:
         """Deploy to these hosts in parallel."""
-        halt_before(title, self.fault())
+        with stopping_before(title):
+            self.renew_lock()
         self.say(f"== {title}: {', '.join(names[:5])}{' ...' if len(names) > 5 else ''}")
         wanted = {name: self.without_new_applications(name) or self.hosts[name] for name in names}
         uploads = {name: Instructions(uploaded=self.uploaded.pop(name, "")) for name in names}
@@ -276,7 +275,7 @@ class Rollout:
         try:
             outcomes = self.change(chosen)
         except NoTokenError as error:
-            raise HaltError(f"stopped before {title}: {error}") from None
+            raise DeployStoppedError(f"stopped before {title}: {error}") from None
         except KeyboardInterrupt:
             self._note_results([self.untried(name, State.INTERRUPTED) for name in names])
             raise
@@ -331,11 +330,11 @@ class Rollout:
         self.fleet = after(self.fleet, wave, [outcome.host for outcome in outcomes if outcome.is_good])
         self._note_down_servers(failed)
         if failed and wave.kind is Kind.SERVERS:
-            raise HaltError(f"stopped at {wave.name}")
+            raise DeployStoppedError(f"stopped at {wave.name}")
         if not is_sound(outcomes):
             overtaken = self.give_up_order(outcomes, list(self.fleet.changing))
             if not overtaken:
-                raise HaltError(f"stopped at {wave.name}: {bad_names(failed)}")
+                raise DeployStoppedError(f"stopped at {wave.name}: {bad_names(failed)}")
             self.fleet = replace(self.fleet, overtaken=tuple(overtaken), repeated=tuple(each.host for each in failed))
         else:
             for outcome in failed:
@@ -347,7 +346,7 @@ class Rollout:
             with self._servers() as watch:
                 reason = watch.await_voters(wave.quorum_after)
             if reason:
-                raise HaltError(f"stopped after the servers: {reason}")
+                raise DeployStoppedError(f"stopped after the servers: {reason}")
 
     def _note_down_servers(self, failed: Sequence[Outcome]) -> None:
         """Note for the last lines which servers are down after a wave, and how to go on if the wave has met one."""
@@ -458,10 +457,19 @@ def _may_spread(fleet: Fleet, failed: Outcome) -> bool:
     return failed.state is State.UNHEALTHY and is_shared
 
 
+@contextmanager
+def stopping_before(what: str) -> Iterator[None]:
+    """Add to the reason of a stop what it has come before."""
+    try:
+        yield
+    except DeployStoppedError as error:
+        raise DeployStoppedError(f"stopped before {what}: {error}") from None
+
+
 def halt_before(what: str, reason: str) -> None:
     """Stop the deploy if there is a reason."""
     if reason:
-        raise HaltError(f"stopped before {what}: {reason}")
+        raise DeployStoppedError(f"stopped before {what}: {reason}")
 
 
 def not_allowed(risks: Sequence[Risk]) -> str:

@@ -32,7 +32,9 @@ class SecretRecord:
         if not self._before.changing:
             return
         now = int(datetime.now(UTC).timestamp())
-        self._files = {(application, host): past for application, host, past in self._memory.begun(now, deployer())}
+        self._files = {
+            (application, host): past for application, host, past in self._memory.list_before_waves(now, deployer())
+        }
         stored = {(name, host): self._before.observed[host].secret_values[name].stored for name, host in self._files}
         self._write({key: past for key, past in self._files.items() if past != stored[key]})
 

@@ -121,7 +121,7 @@ class Attempt:
             revision = revisions.accepting(revision, placement_of(self.fleet, self.hosts))
         return remembered(revision, self.fleet, self.histories)
 
-    def begun(self) -> Revision:
+    def revision_before_waves(self) -> Revision:
         """Return the revision to store before the first wave."""
         if self.fleet.is_rollback and self.previous:
             return revisions.returning_to(self.previous, self.build, self.time)
@@ -147,10 +147,12 @@ class Attempt:
         subjects = (line.partition(": ")[0] for line in seen.compared.differences)
         return tuple(each for each in subjects if each not in {"package", *map(ENV_FILE.format, seen.secrets)})
 
-    def ended(self, revision: Revision, now: Fleet, outcomes: Mapping[str, Outcome], *, has_stopped: bool) -> Revision:
+    def revision_after_waves(
+        self, revision: Revision, now: Fleet, outcomes: Mapping[str, Outcome], *, has_stopped: bool
+    ) -> Revision:
         """Return the revision to store after the last wave, in which the build is accepted, failed or still new.
 
-        ``revision`` is the result of ``begun``, and ``now`` is the fleet after the last wave.
+        ``revision`` is the result of ``revision_before_waves``, and ``now`` is the fleet after the last wave.
         """
         turns = {host: outcomes[host] for host in self.hosts if host in self.fleet.changing}
         if failed := [host for host, outcome in turns.items() if _has_failed(outcome)]:

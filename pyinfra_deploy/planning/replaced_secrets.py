@@ -84,7 +84,7 @@ class Memory:
             for (application, host), past in self._known.items()
         )
 
-    def begun(self, now: int, who: str) -> Iterator[tuple[str, str, Past]]:
+    def list_before_waves(self, now: int, who: str) -> Iterator[tuple[str, str, Past]]:
         """Yield what to store before the first wave: each application and host, with its past and its new values."""
         # The clocks of two workstations may differ, and the order of the values must not.
         time = max([now, *(past.last_time + 1 for past in self._known.values())])

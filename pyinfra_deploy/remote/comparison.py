@@ -51,10 +51,7 @@ class SeveralOutputs(FactBase[list[list[str]]]):
             raise ForeignOutputError(texts[0])
         return [text.removesuffix("\n").split("\n") if text else [] for text in texts[1:-1]]
 
-    @staticmethod
-    def default() -> list[list[str]]:
-        """Return the value for a host that gives no answer."""
-        return []
+    default = list
 
 
 class _Unlogged(list[str]):

@@ -62,10 +62,7 @@ class FileDigests(FactBase[dict[str, str]]):
         lines = (line.partition(" ") for line in output)
         return {f"/{path.lstrip(' /')}": digest for digest, _, path in lines if digest.strip("0")}
 
-    @staticmethod
-    def default() -> dict[str, str]:
-        """Return the value for a host without the package."""
-        return {}
+    default = dict  # for a host without the package
 
 
 class MissingImages(FactBase[list[dict[str, str]]]):
@@ -79,10 +76,7 @@ class MissingImages(FactBase[list[dict[str, str]]]):
         """Return the parsed answer."""
         return [{key: script.one_line(text) for key, text in each.items()} for each in json.loads(output[-1])]
 
-    @staticmethod
-    def default() -> list[dict[str, str]]:
-        """Return the value for a host without Python."""
-        return []
+    default = list  # for a host without Python
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -113,10 +107,7 @@ class RunningImages(FactBase[dict[str, list[Image]] | None]):
             images.setdefault(application, []).append(Image(name=name, id=ident, digests=own))
         return images
 
-    @staticmethod
-    def default() -> dict[str, list[Image]]:
-        """Return the value for a host without containers."""
-        return {}
+    default = dict  # for a host without containers
 
 
 class ApiAnswers(FactBase[dict[str, str]]):
@@ -132,7 +123,4 @@ class ApiAnswers(FactBase[dict[str, str]]):
         script.raise_unusable(output)
         return {path: line for path, line in pairwise(output) if path in self._paths and line not in self._paths}
 
-    @staticmethod
-    def default() -> dict[str, str]:
-        """Return the value for a host without the package."""
-        return {}
+    default = dict  # for a host without the package

@@ -36,10 +36,7 @@ class KeyState(FactBase[dict[str, str]]):
         """Return the lines as a mapping."""
         return {word: rest for word, _, rest in (script.one_line(line).partition(" ") for line in output)}
 
-    @staticmethod
-    def default() -> dict[str, str]:
-        """Return the value for a host that has the right key, or no such source."""
-        return {}
+    default = dict  # for a host that has the right key, or no such source
 
 
 def question(data: Mapping[str, Any]) -> Question:

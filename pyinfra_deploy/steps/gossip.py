@@ -56,10 +56,7 @@ class Membership(FactBase[str]):
         script.raise_unusable(output)
         return output[-1]
 
-    @staticmethod
-    def default() -> str:
-        """Return the value for a host that gives no answer."""
-        return ""
+    default = str
 
 
 class ChangedGossipKey(FactBase[str | None]):

@@ -90,10 +90,7 @@ class ForgottenLock(FactBase[bool]):
         """Return whether it was ended."""
         return output[-1] == "forgotten"
 
-    @staticmethod
-    def default() -> bool:
-        """Return the value for a host that gives no answer."""
-        return False
+    default = bool
 
 
 def holder_text(who: str, since: str, action: str, process: int = 0) -> str:

@@ -32,10 +32,7 @@ class HasOldPackage(FactBase[bool]):
         """Return whether the word is there."""
         return output == ["old"]
 
-    @staticmethod
-    def default() -> bool:
-        """Return the value for a host that prints nothing."""
-        return False
+    default = bool  # for a host that prints nothing
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -94,10 +94,7 @@ class _Text(FactBase[str]):
         """Print the file."""
         return script.command("settings-read.sh", path)
 
-    @staticmethod
-    def default() -> str:
-        """Return the text of a missing file."""
-        return ""
+    default = str  # for a missing file
 
 
 def history_questions(data: Mapping[str, Any]) -> list[Question]:

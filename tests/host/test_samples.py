@@ -152,7 +152,7 @@ def test_the_terraform_module_declares_every_resource_of_a_state(sample):
 # It runs in a process of its own, because pyinfra's reader patches the standard library.
 READ_INVENTORY = """
 import json, pathlib, sys
-from consul_docker_host.fleet.inventory import read_inventory
+from pyinfra_deploy.request import read_inventory
 print(json.dumps({host.name: host.data.dict() for host in read_inventory(pathlib.Path(sys.argv[1]))}))
 """
 

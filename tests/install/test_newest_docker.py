@@ -48,8 +48,8 @@ ip -n {{neighbour}} route add {ADDRESS} via {HOST_ADDRESS}
 LACKS_RULES = """
 import sys, types
 sys.path.insert(0, sys.argv[1])
-from host_program.health.probes import docker_rules
-print(docker_rules.are_flushed(types.SimpleNamespace(root="", path=str), sys.argv[2]))
+from host_program.health.probes import docker
+print(docker.are_flushed(types.SimpleNamespace(root="", path=str), sys.argv[2]))
 """
 DNSMASQ = ("dnsmasq", "--no-daemon", "--conf-file=/dev/null", "--no-resolv", "--no-hosts", "--user=root")
 

@@ -23,7 +23,7 @@ MODULES = {
     for path in walk(BUILDER)
     if path.suffix == ".py" and path != BUILDER / "__init__.py"
 }
-OTHERS = [path for path in walk(ROOT / "pyinfra_deploy") if path.suffix == ".py"]
+OTHERS = [path for top in ("pyinfra_deploy", "tools") for path in walk(ROOT / top) if path.suffix == ".py"]
 SOURCES = [ROOT / "tasks.py", *MODULES.values(), *OTHERS]
 
 
@@ -52,7 +52,7 @@ def graph():
 
 def test_import_linter_sees_every_module_and_subpackages_are_flat(graph):
     assert graph.find_descendants(PREFIX) == {f"{PREFIX}.{name}" for name in MODULES}, "an __init__.py is missing"
-    assert {name.partition(".")[0] for name in MODULES if name.count(".") > 1} == {"fleet", "maintainers"}
+    assert [name for name in MODULES if name.count(".") > 1] == []
 
 
 def test_no_import_cycle_passes_through_an_init_file(graph):
@@ -65,7 +65,7 @@ def test_upper_layers_take_the_settings_only_to_make_plans(graph):
     takers = graph.find_modules_that_directly_import(f"{PREFIX}.settings.model")
     planners = graph.find_modules_that_directly_import(f"{PREFIX}.package.plans")
     # The tables [image] and [test] are no part of a package, so no plan has them.
-    readers = {"settings", "package", "image", "maintainers"}
+    readers = {"settings", "package", "image"}
     assert not [name for name in takers - planners if name.split(".")[1] not in readers]
 
 

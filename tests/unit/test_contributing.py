@@ -23,9 +23,9 @@ PLACES = (
     "packaging/",
     "tests/",
     f"{HOST}/",
-    f"{HOST}/host_program/",
+    "host_program/",
     "packaging/consul_docker_host/",
-    "packaging/consul_docker_host/fleet/",
+    "pyinfra_deploy/",
     "packaging/consul_docker_host/settings/",
     ".github/workflows/",
 )
@@ -55,11 +55,11 @@ def test_the_table_of_the_builder_has_its_layers_from_the_lowest_up() -> None:
     contracts = tomllib.loads(text_of("pyproject.toml"))["tool"]["importlinter"]["contracts"]
     (layers,) = [each["layers"] for each in contracts if each.get("containers") == ["consul_docker_host"]]
     listed = re.findall(r"\| `(\w+)/` \|$", text_of("CONTRIBUTING.md"), re.MULTILINE)
-    assert [*listed, "maintainers"] == layers[::-1]
+    assert listed == layers[::-1]
 
 
 def test_the_page_of_the_host_program_names_its_files_and_layers() -> None:
-    program = ROOT / HOST / "host_program"
+    program = ROOT / "host_program"
     page = text_of("docs/concepts/host-program.md")
     named = set(re.findall(r"`(\w[\w./-]*(?:/|\.py|\.sh))`", page))
     directories = (ROOT, ROOT / HOST, program, ROOT / "tests/host")

@@ -30,9 +30,7 @@ MODULES = {
     for path in (*SOURCES, *walk(ROOT / "tests"))
     if path.suffix == ".py"
 }
-COMMANDS = {
-    name: path for name, path in MODULES.items() if name.replace(".maintainers", "").split(".")[1:2] == ["commands"]
-}
+COMMANDS = {name: path for name, path in MODULES.items() if name.split(".")[1:2] == ["commands"]}
 
 
 @functools.cache

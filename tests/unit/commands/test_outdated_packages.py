@@ -24,7 +24,7 @@ REFUSAL = "dist/ was built before a change of files/\n  run cdh build first"
 # It needs a process of its own, because the deploy's modules patch the standard library.
 READ = """
 import pathlib, sys
-from consul_docker_host.fleet.inventory import Asked, read_request
+from pyinfra_deploy.request import Asked, read_request
 from consul_docker_host.core.invocation import Invocation, started_as
 with started_as(Invocation(command="cdh", project=pathlib.Path.cwd())):
     read_request(Asked(action=sys.argv[1], inventory="fleet.py", limit="", waves="1", dry=False, json=False))

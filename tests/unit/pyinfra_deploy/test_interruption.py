@@ -13,7 +13,7 @@ PROGRAM = """
 from gevent import monkey
 monkey.patch_all()
 import os, signal, subprocess, threading, time
-from consul_docker_host.fleet.interruption import end_in_order, question
+from pyinfra_deploy.interruption import end_in_order, question
 
 def interrupt():
     os.kill(os.getpid(), signal.SIGINT)

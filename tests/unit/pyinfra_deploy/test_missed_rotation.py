@@ -4,7 +4,8 @@ import json
 from types import SimpleNamespace
 
 import pytest
-from pyinfra_deploy.scripts import healthy
+
+from pyinfra_deploy.remote.scripts import healthy
 
 
 @pytest.mark.parametrize(("code", "seconds"), [("missed-rotation", 15), ("", 120)])

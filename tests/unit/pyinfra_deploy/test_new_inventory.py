@@ -75,6 +75,6 @@ def test_applications_go_to_the_clients_and_data_to_one_host(tmp_path, monkeypat
     (tmp_path / "cdh.toml").write_text(tables)
     with started_as(Invocation(command="cdh", project=tmp_path)):
         deploy_init(servers="s", clients=clients)
-    script = "from consul_docker_host.fleet.inventory import read_inventory\n"
+    script = "from pyinfra_deploy.request import read_inventory\n"
     script += "print({host.name: host.data.cdh_applications for host in read_inventory(Path(sys.argv[1]))})"
     assert ast.literal_eval(with_drive(script, str(tmp_path / "fleet.py"))) == expected

@@ -8,6 +8,7 @@ import pytest
 from pyinfra_deploy.clusters import gossip
 from pyinfra_deploy.clusters.gossip import change_keys, key_mistakes
 from pyinfra_deploy.steps.gossip import ChangedGossipKey, GossipKey
+from tests.unit.pyinfra_deploy.kit import stop_of
 
 ONE = "pUqJrVyVRj5jsiYEkM/tFQYfWyJIv4s3XkvDwy7Cu5s="
 OTHER = "kmV3LRWjVZGGPIYXQ3m8yYHaMCTpx7Ph7WqDCOXZ4m4="
@@ -34,7 +35,7 @@ def changed(
 
     monkeypatch.setattr(gossip, "first_answer", first_answer)
     monkeypatch.setenv("CONSUL_HTTP_TOKEN", "token")
-    why = change_keys(hosts, dry=dry, tell=lambda _host, _step: None, say=told.append)
+    why = stop_of(change_keys, hosts, dry=dry, tell=lambda _host, _step: None, say=told.append)
     return why, told, asked
 
 

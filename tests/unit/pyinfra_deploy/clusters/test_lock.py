@@ -21,6 +21,7 @@ from pyinfra_deploy.steps.lock import (
     holder_of,
     holder_text,
 )
+from tests.unit.pyinfra_deploy.kit import stop_of
 
 HOSTS = {"c": {}, "s1": {"cdh_role": "server"}, "s2": {"cdh_role": "server"}, "far": {"cdh_datacenter": "far"}}
 SESSION = "8d2f7f4e-0a6c-4b6e-9a55-6f1f2ab3c4d5"
@@ -61,7 +62,7 @@ def test_one_server_of_each_datacenter_holds_it_and_it_is_given_back(monkeypatch
 
     def cut_short() -> None:
         with cluster.held() as ours:
-            assert ours.fault() == ""
+            assert stop_of(ours.renew) == ""
             raise RuntimeError
 
     with pytest.raises(RuntimeError):
@@ -101,7 +102,7 @@ def test_a_second_deploy_is_told_of_the_first_and_gives_back_what_it_took(monkey
 def test_without_a_cluster_nobody_is_kept_off(monkeypatch: pytest.MonkeyPatch) -> None:
     cluster = Cluster(monkeypatch, always(None))
     with cluster.held() as ours:
-        assert ours.fault() == ""
+        assert stop_of(ours.renew) == ""
     assert cluster.told == []
 
 
@@ -119,17 +120,17 @@ def test_a_renewed_lock_may_have_another_session_and_a_lost_one_names_its_holder
         monkeypatch, lambda host, fact: renewed[host] if fact is RenewedLock else always(HELD)(host, fact)
     )
     with cluster.held() as ours:
-        assert ours.fault() == ""
+        assert stop_of(ours.renew) == ""
         renewed["s2"] = Answer(state="refused", text="rpc error 500")
-        assert ours.fault() == ""
+        assert stop_of(ours.renew) == ""
         renewed["s2"] = Answer(state="held", text=SESSION.replace("8", "9"))
-        assert ours.fault() == ""
+        assert stop_of(ours.renew) == ""
         assert ours.held == {"": SESSION.replace("8", "9"), "far": SESSION}
         renewed["s2"] = Answer(state="taken", text=holder_text("ann@laptop", "2026-01-01 10:00 UTC", "deploy"))
         holder = "ann@laptop since 2026-01-01 10:00 UTC (deploy)"
-        assert ours.fault() == f"the lock consul-docker-host/deploy was lost to {holder}"
+        assert stop_of(ours.renew) == f"the lock consul-docker-host/deploy was lost to {holder}"
         renewed["s2"] = Answer(state="foreign", text='session "x" of node web1')
-        assert ours.fault() == 'the lock consul-docker-host/deploy was lost to session "x" of node web1'
+        assert stop_of(ours.renew) == 'the lock consul-docker-host/deploy was lost to session "x" of node web1'
 
 
 def test_a_lock_of_another_program_is_reported_with_the_way_out(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -15,6 +15,7 @@ from pyinfra_deploy.outcome import Outcome, State
 from pyinfra_deploy.planning.waves import by_datacenter
 from pyinfra_deploy.remote.script import UnusableHostError
 from pyinfra_deploy.steps.gossip import ConsulSigns, Membership
+from tests.unit.pyinfra_deploy.kit import stop_of
 
 SERVER = {"cdh_role": "server", "cdh_bootstrap_expect": 1}
 RUNS = ["runs Consul", "has data of Consul in /opt/consul"]
@@ -68,7 +69,7 @@ def made(
     # test_safe_defaults.py tests the refusal of new hosts without a key.
     monkeypatch.setattr(new_key, "new_without_key", lambda _hosts, _tell: [])
     tell, say = (lambda _host, _step: None), told.append
-    return make_keys(hosts, everyone or hosts, inventory, dry=dry, tell=tell, say=say)
+    return stop_of(make_keys, hosts, everyone or hosts, inventory, dry=dry, tell=tell, say=say)
 
 
 def test_a_new_cluster_gets_a_key_that_the_next_deploy_finds(

@@ -5,7 +5,8 @@ import json
 import pytest
 
 from pyinfra_deploy.clusters import rotation
-from pyinfra_deploy.clusters.rotation import Rotation, StoppedError
+from pyinfra_deploy.clusters.rotation import Rotation
+from pyinfra_deploy.outcome import DeployStoppedError
 from pyinfra_deploy.ssh.session import silent
 from pyinfra_deploy.steps.cluster import Member
 
@@ -26,7 +27,7 @@ def rotation_of(monkeypatch, members, **options):
 )
 def test_a_host_that_would_miss_the_secrets_needs_force(monkeypatch, member, reason):
     members = {"a": SERVER, "b": CLIENT, "c": member}
-    with pytest.raises(StoppedError, match="nothing is changed"):
+    with pytest.raises(DeployStoppedError, match="nothing is changed"):
         rotation_of(monkeypatch, members).run()
     forced = rotation_of(monkeypatch, members, is_forced=True)
     assert (forced.entry_of(HOSTS).servers, forced.left_out) == (("a",), {"c": reason})
@@ -37,12 +38,12 @@ def test_a_disposable_client_that_is_gone_needs_no_force(monkeypatch):
     members = {"a": SERVER, "b": CLIENT, "c": None, "d": SERVER}
     going = rotation_of(monkeypatch, members)
     assert (going.entry_of(hosts).servers, going.left_out) == (("a", "d"), {"c": "does not answer"})
-    with pytest.raises(StoppedError, match="nothing is changed"):
+    with pytest.raises(DeployStoppedError, match="nothing is changed"):
         rotation_of(monkeypatch, {**members, "d": None}).entry_of(hosts)
 
 
 def test_a_cluster_that_init_has_not_made_is_refused(monkeypatch):
-    with pytest.raises(StoppedError, match="in a cluster of init"):
+    with pytest.raises(DeployStoppedError, match="in a cluster of init"):
         rotation_of(monkeypatch, dict.fromkeys(HOSTS, Member()), is_forced=True).run()
 
 
@@ -55,11 +56,11 @@ def test_an_expelled_host_must_not_be_in_the_inventory(monkeypatch, name, data):
     monkeypatch.setattr(rotation, "first_answer", lambda *_, **__: members)
     expelling = rotation_of(monkeypatch, {}, expel=["web-3"])
     expelling.refuse_expelled(HOSTS, HOSTS)
-    with pytest.raises(StoppedError, match=f"remove {name} from the inventory"):
+    with pytest.raises(DeployStoppedError, match=f"remove {name} from the inventory"):
         expelling.refuse_expelled({**HOSTS, name: data}, HOSTS)
 
 
 def test_nobody_is_expelled_without_the_list_of_members(monkeypatch):
     monkeypatch.setattr(rotation, "first_answer", lambda *_, **__: "")
-    with pytest.raises(StoppedError, match="a does not list the cluster's members"):
+    with pytest.raises(DeployStoppedError, match="a does not list the cluster's members"):
         rotation_of(monkeypatch, {}, expel=["web-3"]).refuse_expelled(HOSTS, {"a": HOSTS["a"]})

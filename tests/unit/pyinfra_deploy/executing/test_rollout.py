@@ -4,13 +4,14 @@ import json
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import replace
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
 from pyinfra_deploy.executing import rollout
 from pyinfra_deploy.executing.rollout import Rollout
 from pyinfra_deploy.observing.server_watch import view_of
-from pyinfra_deploy.outcome import Outcome, State
+from pyinfra_deploy.outcome import DeployStoppedError, Outcome, State
 from pyinfra_deploy.planning.quorum import View, quorum_of
 
 
@@ -78,7 +79,7 @@ def rolled(
     states: Mapping[str, State],
     views: Mapping[str, View],
     *,
-    fault: Callable[[], str] = str,
+    renew_lock: Callable[[], str] = str,
     prepare: Callable[[], str] = str,
     first: Mapping[str, View] | None = None,
     after: Mapping[str, View] | None = None,
@@ -127,7 +128,7 @@ def rolled(
         tell=silent,
         say=silent,
         prepare=prepare,
-        fault=fault,
+        renew_lock=renew_lock,
     )
     one.run()
     return one, waves
@@ -151,7 +152,13 @@ def test_a_leader_that_was_elected_during_the_deploy_comes_last(monkeypatch: pyt
 
 
 def test_a_deploy_that_may_not_begin_touches_no_host(monkeypatch: pytest.MonkeyPatch) -> None:
-    one, waves = rolled(monkeypatch, SERVERS | CLIENTS, {}, EXISTING, prepare=lambda: "the cluster said no")
+    one, waves = rolled(
+        monkeypatch,
+        SERVERS | CLIENTS,
+        {},
+        EXISTING,
+        prepare=Mock(side_effect=DeployStoppedError("the cluster said no")),
+    )
     assert (waves, one.stopped) == ([], "stopped before the first host: the cluster said no; 23 hosts were not tried")
 
 
@@ -186,8 +193,8 @@ def test_a_server_outside_the_quorum_comes_first_though_the_autopilot_complains(
 
 
 def test_a_deploy_that_lost_its_lock_begins_no_further_wave(monkeypatch: pytest.MonkeyPatch) -> None:
-    faults = iter(["", "the lock was lost"])
-    one, waves = rolled(monkeypatch, CLIENTS, {}, {}, fault=lambda: next(faults))
+    renew = Mock(side_effect=[None, DeployStoppedError("the lock was lost")])
+    one, waves = rolled(monkeypatch, CLIENTS, {}, {}, renew_lock=renew)
     assert waves == [["c0"]]
     assert one.stopped.startswith("stopped before wave 2, 2 of 20 clients: the lock was lost; 19 hosts")
 

@@ -10,7 +10,7 @@ from tests.unit.pyinfra_deploy.ssh.test_session import as_it_should_be, fake
 
 DEPLOY = """
 from contextlib import nullcontext
-from consul_docker_host.fleet.executing import rollout
+from pyinfra_deploy.executing import rollout
 def interrupt(*_):
     raise KeyboardInterrupt
 drive.guarded = lambda *_: nullcontext(str)

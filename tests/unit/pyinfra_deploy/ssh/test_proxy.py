@@ -13,7 +13,7 @@ from gevent import monkey
 monkey.patch_all()
 import os, threading
 from pyinfra.connectors.sshuserclient import client
-from consul_docker_host.fleet.ssh.paramiko_login import use_sockets
+from pyinfra_deploy.ssh.paramiko_login import use_sockets
 
 use_sockets()
 way = client.ProxyCommand("cat")

@@ -219,8 +219,9 @@ def test_a_secret_of_an_interrupted_deploy_is_applied(tmp_path, monkeypatch):
 
 DEPLOY = """
 from contextlib import nullcontext
-from consul_docker_host.fleet.inventory import deploy_mistakes
-from pyinfra_deploy import application_secrets, index, secret_data
+from pyinfra_deploy.request import deploy_mistakes
+from pyinfra_deploy.inventory import index, secret_data
+from pyinfra_deploy.steps import application_secrets
 for module in (application_secrets, secret_data):
     module.applications_index = lambda _: (index.Indexed(name="shop", variables=("PASSWORD",)),)
 drive.guarded = lambda *_: nullcontext(str)

@@ -3,12 +3,12 @@
 import json
 
 import pytest
-from pyinfra_deploy.scripts import healthy
 
 from pyinfra_deploy.inventory.data import applications_of, mistakes, settings_lines, with_defaults
 from pyinfra_deploy.inventory.instructions import KEY, Instructions
 from pyinfra_deploy.inventory.project import read_project
 from pyinfra_deploy.operations import application_states, is_fine
+from pyinfra_deploy.remote.scripts import healthy
 from tests.unit.acceptance.test_applications import CRASHED, DEAF, JOB, SERVES, Clock
 from tests.unit.kit import fake_program
 from tests.unit.pyinfra_deploy.remote.test_script import log_of, logging, on_host
