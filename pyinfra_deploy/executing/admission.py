@@ -1,13 +1,11 @@
 """Ask the hosts for their fleet and their cluster before a task changes anything, and refuse foreign or old ones."""
 
-import json
 import shlex
 from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import replace
 from pathlib import Path
 
 from pyinfra.api.exceptions import DeployError
-from pyinfra.api.facts import FactBase
 from pyinfra.api.host import Host
 from pyinfra.context import host as current
 
@@ -16,66 +14,16 @@ from pyinfra_deploy.inventory.data import FLEET, Hosts, has_membership
 from pyinfra_deploy.planning.foreign import Identities
 from pyinfra_deploy.planning.plan import Refusal
 from pyinfra_deploy.planning.risks import listed
-from pyinfra_deploy.record.history import Cluster, Identity
-from pyinfra_deploy.record.revision import Record, record_in
-from pyinfra_deploy.remote import script
-from pyinfra_deploy.remote.comparison import Question, ask_at_once, ask_with_next, known
+from pyinfra_deploy.record.history import Identity
+from pyinfra_deploy.remote.comparison import ask_with_next
 from pyinfra_deploy.reports.closing import command_line
 from pyinfra_deploy.request import Asked
 from pyinfra_deploy.ssh.advice import as_root_on, as_user_on
 from pyinfra_deploy.ssh.session import Session, ask, names_of, silent
-from pyinfra_deploy.steps.cluster import HostMember
+from pyinfra_deploy.steps.identity import identity_questions, read_identity
 from pyinfra_deploy.steps.old_package import TOO_OLD, HasOldPackage, Upgrade, needed_upgrade
-from pyinfra_deploy.steps.releases import RECORD
 
 _MANUAL = "to move a host or rename a fleet on purpose, follow \"The fleet's name\" in the manual's page on fleets"
-
-
-class _HostRecord(FactBase[Record]):
-    """The host's record; reading it needs neither the package nor its manager."""
-
-    def command(self) -> str:
-        """Print the file."""
-        return script.command("settings-read.sh", RECORD)
-
-    def process(self, output: list[str]) -> Record:
-        """Return the parsed file."""
-        return record_in("\n".join(output))
-
-    @staticmethod
-    def default() -> Record:
-        """Return the value for a missing file."""
-        return Record()
-
-
-class _Peers(FactBase[frozenset[str] | None]):
-    """The servers of the host's cluster; None if its agent or its package cannot tell."""
-
-    def command(self) -> str:
-        """Ask the agent, which needs no token: https://developer.hashicorp.com/consul/api-docs/status."""
-        return script.agent_command("api", "status/peers")
-
-    def process(self, output: list[str]) -> frozenset[str] | None:
-        """Return the addresses."""
-        try:
-            return frozenset(map(script.one_line, json.loads(output[-1])))
-        except ValueError, TypeError:
-            return None
-
-
-def identity_questions(*, with_peers: bool) -> list[Question]:
-    """Return what read_identity asks."""
-    files: list[Question] = [(_HostRecord, {}), (HostMember, {})]
-    return [*files, (_Peers, {})] if with_peers else files
-
-
-def read_identity(*, with_peers: bool) -> Identity:
-    """Return the identity of the current host."""
-    ask_at_once(identity_questions(with_peers=with_peers))
-    peers = known(_Peers) if with_peers else None
-    member = known(HostMember)
-    cluster = Cluster(ca=member.cluster if member else "", peers=peers or frozenset())
-    return Identity(record=known(_HostRecord), cluster=Cluster() if member and member.is_forming else cluster)
 
 
 class Admission:

@@ -11,7 +11,7 @@ from consul_docker_host.package.description import Format
 from consul_docker_host.package.plans import make_plan
 from consul_docker_host.settings.load import project_settings
 
-READ = ("files", "packaging", "CHANGELOG.md", "LICENSE")
+READ = ("files", "host_program", "packaging", "CHANGELOG.md", "LICENSE")
 Change = Callable[[Workspace], None]
 OLD_UNIT = "consul-docker-host-old.service"
 OLD_CONFFILE = "/etc/consul-docker-host/old.env"

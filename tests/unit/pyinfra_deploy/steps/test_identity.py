@@ -2,8 +2,8 @@
 
 import pytest
 
-from pyinfra_deploy.executing.admission import Cluster, identity_questions
 from pyinfra_deploy.inventory.data import name_mistakes
+from pyinfra_deploy.steps.identity import Cluster, identity_questions
 
 
 @pytest.mark.parametrize(
