@@ -50,7 +50,7 @@ def dispatch(argv: list[str]) -> int:
         print_command_help(name, command)
         return 0
     if is_passed_on or name in INTERNAL:
-        if not (command.takes_several or (set(arguments) <= set(command.hidden) and len(arguments) < 2)):
+        if not (command.takes_several or (len(arguments) < 2 and all(each in command.hidden for each in arguments))):
             raise Failure(f"{name} takes {' or '.join(command.hidden) or 'no argument'}", USAGE)
         return resolve(command.target)(load_host(root), arguments)
     from host_program.cli.arguments import parse_arguments  # noqa: PLC0415 - see INTERNAL

@@ -33,7 +33,7 @@ def parse_arguments(name: str, command: Command, arguments: list[str]) -> dict[s
         for hidden in command.hidden:
             options.add_argument(hidden, action="store_true")
     if command.operand:
-        parser.add_argument(command.operand, nargs=command.operand_count, type=_require_text)
+        parser.add_argument(command.operand, nargs=command.operand_count, type=_require_text, metavar=command.usage)
     parsed, unknown = parser.parse_known_intermixed_args(arguments)
     if unknown:
         parser.error(f"does not take {shown(unknown[0], 'that argument')}")

@@ -231,9 +231,9 @@ def _overwrite(handle: int, content: bytes) -> None:
     os.fsync(handle)
 
 
-def sync(directory: str) -> None:
-    """Write a directory's entries to the disk."""
-    handle = os.open(directory, os.O_RDONLY | os.O_DIRECTORY)
+def sync(path: str) -> None:
+    """Write a file, or a directory's entries, to the disk."""
+    handle = os.open(path, os.O_RDONLY | os.O_NONBLOCK)
     try:
         os.fsync(handle)
     finally:

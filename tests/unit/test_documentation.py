@@ -174,12 +174,13 @@ def test_every_key_of_a_host_exists(path: Path) -> None:
 
 @pages
 def test_every_path_exists(path: Path) -> None:
-    tops = "docs|files|locks|packaging|pyinfra_deploy|tests"
+    tops = "docs|files|host_program|locks|packaging|pyinfra_deploy|tests|tools"
     for line in code_of(path.read_text()):
         for word in re.findall(rf"(?<![\w./-])(?:{tops})/[\w./-]*\w", line):
             assert (ROOT / word).exists() or PRODUCTS.fullmatch(word), f"{line}: {word}"
         for word in re.findall(r"(?<![\w.:/-])/(?:etc|run|usr|var)/[\w./@-]*consul-docker-host[\w./-]*", line):
-            shipped = WORK.files / word.lstrip("/")
+            in_library = word.removeprefix("/usr/lib/consul-docker-host/")
+            shipped = ROOT / in_library if in_library.startswith("host_program") else WORK.files / word.lstrip("/")
             is_shipped = shipped.exists() or shipped.with_name(f"{shipped.name}.j2").exists()
             assert is_shipped or MADE.fullmatch(word.rstrip("/")), f"{line}: {word}"
 

@@ -140,4 +140,4 @@ def test_the_text_has_a_line_for_each(existing: HealthyHost) -> None:
     lines = host.call(COMMAND, "config").stdout.splitlines()
     assert any(line.split() == ["datacenter", "eu-1", "(/etc/consul.d/site.hcl:1)"] for line in lines)
     assert not any("secret" in line.replace("secret_access_key", "") for line in lines)
-    assert "takes --json, not" in host.call(COMMAND, "config", "--yaml", code=3).stderr
+    assert "does not take" in host.call(COMMAND, "config", "--yaml", code=3).stderr

@@ -37,8 +37,8 @@ def test_the_file_is_written_and_then_applied(host):
 @pytest.mark.parametrize(
     ("words", "reason"),
     [
-        (["set"], "set takes KEY=VALUE"),
-        (["set", "--now", "ROLE=server"], "set takes KEY=VALUE"),
+        (["set"], "required: [--no-apply] KEY=VALUE..."),
+        (["set", "--now", "ROLE=server"], 'set: does not take "--now"'),
         (["set", "ROLE=server", "ACL=on", "HOST_IP=x"], 'must be off, allow or deny\nconsul-docker-host: HOST_IP: "x"'),
         (["set", "RETRY-JOIN=a"], "did you mean RETRY_JOIN?"),
         (["set", "RETRY_JOIN=a", "b"], '"b" is not KEY=VALUE; put a value with spaces in quotes'),

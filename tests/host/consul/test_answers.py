@@ -214,6 +214,6 @@ def test_leave_does_not_take_a_busy_agent_for_a_stopped_one(host, monkeypatch, h
 def test_unknown_services_are_not_reported_as_gone(host: FakeHost, monkeypatch, answer, reason) -> None:
     monkeypatch.setattr(api, "exchange", lambda *_, **__: answer())
     monkeypatch.setattr(engine, "is_stopped", lambda _: True)
-    for command in (forget, services):
+    for command in (forget.main, lambda found: services.main(found, is_json=False)):
         with pytest.raises(Failure, match=reason):
-            command.main(load_host(str(host.root)), [])
+            command(load_host(str(host.root)))

@@ -512,7 +512,7 @@ def no_folder(healthy: HealthyHost) -> list[str]:
     ("arguments", "lacks", "said"),
     [
         (lambda _: ["--yaml"], "", '"--yaml"'),
-        (lambda _: ["--prometheus"], "", "needs a file"),
+        (lambda _: ["--prometheus"], "", "expected one argument"),
         (no_folder, "", "cannot be written"),
         (lambda _: [], "ip", "ip is not installed"),
     ],

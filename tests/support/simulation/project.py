@@ -54,7 +54,7 @@ class Project:
     def files(self) -> dict[str, bytes]:
         servers = [(host, self.data_of(host)) for host in self.placement if host in self.servers]
         clients = [(host, self.data_of(host)) for host in self.placement if host not in self.servers]
-        tables = "".join(f'[[applications]]\nname = "{name}"\n' for name in self.build.by_name)
+        tables = "".join(f'[[applications]]\nname = "{name}"\ndirectory = "{name}"\n' for name in self.build.by_name)
         families = (DEB, RPM) if self.rpm_hosts else (DEB,)
         return {
             "cdh.toml": f'[package]\nname = "{PACKAGE}"\n{tables}'.encode(),

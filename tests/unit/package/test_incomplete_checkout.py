@@ -204,7 +204,7 @@ def test_a_generated_file_does_not_hide_what_a_sparse_index_leaves_out(clone):
     project = clone()
     git(project, "sparse-checkout", "set", "--cone", "--sparse-index", "shop")
     write(project, {"files/opt/generated": ""})
-    assert refusal(project).startswith("files: is left out by a sparse checkout")
+    assert refusal(project).startswith("files/etc: is left out by a sparse checkout")
 
 
 def test_a_sparse_checkout_may_leave_out_what_is_not_packaged(clone):

@@ -28,7 +28,7 @@ def test_only_the_files_that_debian_finds_by_the_name_move(own, plan):
     overrides = "usr/share/lintian/overrides/acme-host"
     moved.remove("usr/share/consul-docker-host/overlay")
     assert moved == {"usr/share/doc/acme-host/copyright", "usr/share/doc/acme-host/changelog.gz", overrides}
-    assert (own.tree / overrides).read_text().count("\nacme-host: ") == 3
+    assert (own.tree / overrides).read_text().count("\nacme-host: ") == 4
 
 
 def test_apt_may_take_it_from_the_repository(own):

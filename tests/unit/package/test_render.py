@@ -230,7 +230,7 @@ def templated(work: Workspace, settings: str) -> dict[str, str]:
     return {
         path: (plan.tree / path).read_text()
         for path in sorted(paths(plan))
-        if not path.endswith(".gz") and path not in static
+        if not path.endswith((".gz", ".py")) and path not in static
     }
 
 

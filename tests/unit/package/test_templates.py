@@ -25,7 +25,7 @@ from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT, Workspace
 from consul_docker_host.package import control
-from consul_docker_host.package.description import PackageDescription, collect_payload, load_package
+from consul_docker_host.package.description import PackageDescription, collect_payload, collect_program, load_package
 from consul_docker_host.package.plan import Plan
 from consul_docker_host.package.render import render_tree
 from consul_docker_host.package.templates import (
@@ -152,7 +152,9 @@ def rendered(settings: Settings, work: Workspace) -> Plan | None:
     """Render the settings; None where the archive's key, a file of the building machine, cannot be had."""
     if not (work.root / settings.repository.key_file).is_file():
         return None
-    return render_tree(settings, PACKAGE, collect_payload(PACKAGE, work.files), work)
+    return render_tree(
+        settings, PACKAGE, collect_payload(PACKAGE, work.files) + collect_program(Workspace().program), work
+    )
 
 
 @functools.cache

@@ -35,7 +35,11 @@ def test_the_answers_make_an_inventory(tmp_path: Path, capsys: pytest.CaptureFix
 
 @pytest.mark.parametrize(
     ("package", "file", "name"),
-    [("shop", "fleet.py", "shop-fleet"), ("shop", "staging.py", "shop-staging"), ("c++", "eu/fleet.py", "c-eu-fleet")],
+    [
+        ("shop", "fleet.py", "shop-fleet"),
+        ("shop", "staging.py", "shop-staging"),
+        ("c++1", "eu/fleet.py", "c-1-eu-fleet"),
+    ],
 )
 def test_the_fleet_is_named_after_the_package_and_the_file(tmp_path, package, file, name):
     (tmp_path / "eu").mkdir()

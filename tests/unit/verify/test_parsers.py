@@ -56,7 +56,7 @@ BROKEN = [
     ("dnsmasq", "etc/dnsmasq.d/consul.conf.j2", "dns-loop-detect\n", "dns-loop-detects\n"),
     (
         "nft",
-        "usr/lib/consul-docker-host/host_program/firewall/rules.py",
+        "../host_program/firewall/rules.py",
         "priority -199; policy accept;",
         "priority -199; policy acept;",
     ),

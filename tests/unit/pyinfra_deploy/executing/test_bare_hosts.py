@@ -166,8 +166,8 @@ def test_deploy_names_a_postponed_step_and_finishes_it_once_it_is_due(fleet):
 
 
 def test_mirror_and_key_are_read_as_the_build_reads_them(tmp_path):
-    text = f'[cloud_init]\nconsul_mirror = "https://mirror.example/"\nconsul_key_fingerprint = "{"ab12 " * 10}"\n'
-    (tmp_path / "cdh.toml").write_text(text)
+    text = f'[cloud_init]\nconsul_mirror = "https://mirror.example/"\nconsul_key_fingerprint = ["{"ab12 " * 10}"]\n'
+    (tmp_path / "cdh.toml").write_text(text, encoding="utf-16")
     project = read_project(tmp_path)
     assert (project.consul_mirror, project.consul_keys) == ("https://mirror.example", ("AB12" * 10,))
 

@@ -15,10 +15,12 @@ from tests.unit.pyinfra_deploy.remote.test_script import log_of, logging, on_hos
 
 PULLING = "its unit gets the images and starts the containers"
 
+TABLE = '[[applications]]\nname = "{0}"\ndirectory = "{0}"\n'
+
 
 @pytest.fixture
 def project(tmp_path):
-    text = '[docker]\napplications = ["shop"]\n[[applications]]\nname = "shop"\n[[applications]]\nname = "blog"\n'
+    text = '[docker]\napplications = ["shop"]\n' + TABLE.format("shop") + TABLE.format("blog")
     (tmp_path / "cdh.toml").write_text(text)
     return {KEY: Instructions(project=read_project(tmp_path))}
 
@@ -53,7 +55,7 @@ def test_the_inventory_chooses_a_host_s_applications(project, value, lines, name
 
 @pytest.mark.parametrize(("setting", "names"), [("", ("shop",)), ("applications = []", ())])
 def test_a_project_s_own_empty_list_selects_no_application(tmp_path, setting, names):
-    (tmp_path / "cdh.toml").write_text(f'[docker]\n{setting}\n[[applications]]\nname = "shop"\n')
+    (tmp_path / "cdh.toml").write_text(f"[docker]\n{setting}\n{TABLE.format('shop')}")
     assert applications_of({KEY: Instructions(project=read_project(tmp_path))}) == names
 
 

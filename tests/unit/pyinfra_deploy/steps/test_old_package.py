@@ -96,7 +96,7 @@ def test_a_users_own_deploy_stops_with_the_upgrade_from_the_repository(tmp_path,
 @pytest.mark.parametrize(
     ("root", "registered", "answer"),
     [
-        pytest.param(ROOT / "files", COMMAND, "", id="this release"),
+        pytest.param(ROOT, COMMAND, "", id="this release"),
         pytest.param(None, COMMAND, "old\n", id="old release"),
         pytest.param(None, "*", "", id="damaged package"),
         pytest.param(None, "none", "", id="no package"),
@@ -107,7 +107,10 @@ def test_an_old_package_is_known_by_its_files(tmp_path, root, registered, answer
     for name in ("dpkg-query", "rpm"):
         paths = registered if name == database else "none"
         fake_program(tmp_path / "bin", name, f'case "$2" in {paths}) ;; *) exit 1 ;; esac')
-    if root is None and registered != "none":
+    if registered != "none":
         fake_program(tmp_path / "usr/bin", "consul-docker-host", "")
-    environment = {"PATH": path_with(tmp_path / "bin"), "CONSUL_DOCKER_HOST_ROOT": str(root or tmp_path)}
+    environment = {"PATH": path_with(tmp_path / "bin"), "CONSUL_DOCKER_HOST_ROOT": str(tmp_path)}
+    if root:
+        (tmp_path / "usr/lib").mkdir(parents=True)
+        (tmp_path / "usr/lib/consul-docker-host").symlink_to(root)
     assert run(shlex.split(script.command("old-package.sh")), env=environment).stdout == answer

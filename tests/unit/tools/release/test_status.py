@@ -126,7 +126,6 @@ def test_the_table_has_every_condition_and_each_remedy(checkout: Workspace, monk
         ("version", False),
         ("changelog", False),
         ("checkout", False),
-        ("tests", True),
         ("reproducible", False),
         ("key", True),
         ("addresses", True),

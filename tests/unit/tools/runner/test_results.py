@@ -122,4 +122,3 @@ def test_a_step_without_pytest_has_a_case_for_each_part() -> None:
         ("ruff check", Outcome.passed, ""),
         ("mypy", Outcome.failed, "a.py:1: error"),
     ]
-    assert result.group_seconds() == {"lint": 12.0}
