@@ -129,7 +129,7 @@ def hostile_values(draw: st.DrawFn) -> Drawn:
 def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Workspace]:
     """Return a workspace for rendering: the checkout's own files, a build folder of its own."""
     work = Workspace(root=tmp_path_factory.mktemp("site"))
-    for name in ("files", "packaging", "CHANGELOG.md"):
+    for name in ("files", "host_program", "packaging", "CHANGELOG.md"):
         (work.root / name).symlink_to(DEFAULTS.parents[1] / name)
     (work.root / "archive.asc").write_text(ARCHIVE_KEY)
     with pytest.MonkeyPatch.context() as patch:
@@ -153,7 +153,7 @@ def rendered(settings: Settings, work: Workspace) -> Plan | None:
     if not (work.root / settings.repository.key_file).is_file():
         return None
     return render_tree(
-        settings, PACKAGE, collect_payload(PACKAGE, work.files) + collect_program(Workspace().program), work
+        settings, PACKAGE, collect_payload(PACKAGE, work.files) + collect_program(work.program), work
     )
 
 
