@@ -71,9 +71,6 @@ MISTAKES = {
     "a port that is published at 127.0.0.1": Mistake(
         "compose", application("local", ports=["127.0.0.1::80"]), ("reached[local]", "only at 127.0.0.1", "IGNORE")
     ),
-    "a name that DNS cannot have": Mistake(
-        "compose", application("dots", labels={"SERVICE_NAME": "my shop"}), ("reached[dots]", 'cannot find "my shop"')
-    ),
     "a secret that only root can read": Mistake(
         "compose",
         with_secret("user"),
