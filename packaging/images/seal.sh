@@ -39,7 +39,7 @@ rm -rf /var/lib/consul-docker-host/consul/*
 rm -f /etc/passwd- /etc/shadow- /etc/group- /etc/gshadow-
 # What people and programs typed, and what they logged in with.
 for home in /root /home/*; do
-    rm -f "$home"/.*_history "$home"/.lesshst "$home"/.viminfo "$home"/.wget-hsts "$home"/.netrc
+    rm -rf "$home"/.*_history "$home"/.lesshst "$home"/.viminfo "$home"/.wget-hsts "$home"/.netrc
     rm -rf "$home"/.docker "$home"/.aws "$home"/.azure "$home"/.config/gcloud "$home"/.cache
 done
 rm -f /var/lib/docker/engine-id /etc/docker/key.json
