@@ -6,7 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from consul_docker_host.backends.nfpm import NfpmBackend, configuration, with_packed_data
+from consul_docker_host.backends.deb_members import pack_files
+from consul_docker_host.backends.nfpm import NfpmBackend, configuration
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.package.description import FORMATS, Format
 from consul_docker_host.package.plan import Plan
@@ -82,7 +83,7 @@ def test_the_files_of_a_deb_are_packed_by_xz(tmp_path: Path, size: int) -> None:
     plain, packed = tmp_path / "plain.deb", tmp_path / "packed.deb"
     subprocess.run(["dpkg-deb", "-Znone", "--build", tmp_path / "tree", plain], check=True)
 
-    packed.write_bytes(with_packed_data(plain.read_bytes()))
+    pack_files(plain.copy(packed))
 
     assert b"data.tar.xz " in packed.read_bytes()
     assert packed.stat().st_size < plain.stat().st_size / 4
