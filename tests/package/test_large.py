@@ -1,7 +1,7 @@
 """nfpm writes a large package with little memory, and dpkg takes it like any other."""
 
 import filecmp
-import random
+import os
 from pathlib import PurePath
 
 import pytest
@@ -20,7 +20,7 @@ SMALL = {f"opt/shop/{'é' * 60} a": "x", "opt/shop/empty": "", "opt/shop/link": 
 @pytest.fixture(scope="module")
 def plan(tmp_path_factory):
     folder = tmp_path_factory.mktemp("large")
-    return own_plan(folder, SMALL | {LARGE: random.Random(1).randbytes(48 * MIB + 1)})
+    return own_plan(folder, SMALL | {LARGE: os.urandom(48 * MIB + 1)})
 
 
 @pytest.fixture(scope="module")
