@@ -31,7 +31,7 @@ class WayBack(NamedTuple):
 
 def note(host: Host) -> None:
     """Record the way back for each application that an upgrade changes. A version that has never served is skipped."""
-    former = WayBack(os.environ.get(FORMER, ""), os.environ.get(REINSTALL, ""))
+    former = _read_environment()
     for application in (Application(host, name) for name in selection.selected(host) if former.version):
         record, earlier = application.record(), _read(application, former.version)
         if earlier.version or not record or record.fingerprint != application.fingerprint():
@@ -43,11 +43,22 @@ def note(host: Host) -> None:
 
 def find(application: Application) -> WayBack:
     """Return the way back from the installed version, unless the application has served with that version."""
-    installed = application.host.built_in.version
-    found = _read(application, installed)
-    if found.version in {"", installed}:
+    return _adapt(application.host, _read(application, application.host.built_in.version))
+
+
+def find_former(host: Host) -> WayBack:
+    """Return the way back to the version that the package manager is replacing."""
+    return _adapt(host, _read_environment())
+
+
+def _adapt(host: Host, found: WayBack) -> WayBack:
+    if found.version in {"", host.built_in.version}:
         return WayBack()
-    return found._replace(command="cdh deploy.rollback") if os.path.isdir(application.host.path(DEPLOYS)) else found
+    return found._replace(command="cdh deploy.rollback") if os.path.isdir(host.path(DEPLOYS)) else found
+
+
+def _read_environment() -> WayBack:
+    return WayBack(os.environ.get(FORMER, ""), os.environ.get(REINSTALL, ""))
 
 
 def forget(application: Application) -> None:

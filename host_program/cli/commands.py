@@ -335,6 +335,7 @@ INTERNAL = {
     "catch-up": Command("consul.restarting.catching_up:main"),
     "cut-off": Command("firewall.firewall_block:main", hidden=("--first",)),
     "deploy": Command("cli.deploy:main"),
+    "failed-units": Command("cli.failed_units:main"),
     "failing": Command("applications.failing:main", takes_several=True),
     "discard-keyring": Command("cli.consul:discard_keyring"),
     "dnsmasq": Command("cli.dns:dnsmasq", takes_several=True),

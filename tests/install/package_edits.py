@@ -4,6 +4,8 @@ import json
 from dataclasses import dataclass, field
 from pathlib import PurePath
 
+from consul_docker_host.testbed.images import put_file
+from pyinfra_deploy.remote import script
 from tests.support.overlay import write_overlay
 
 UNITS = "etc/systemd/system"
@@ -132,3 +134,8 @@ def write_version(project, number):
     )
     # Tables follow the plain keys.
     return "\n".join((*shared, *sorted((side.settings for side in sides), key=lambda text: text.startswith("["))))
+
+
+def install(host, package):
+    put_file(host.container, f"/var/tmp/{package.name}", package)
+    return host.run(script.command("install.sh", package.suffix[1:], f"/var/tmp/{package.name}"), seconds=300).output

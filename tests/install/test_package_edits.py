@@ -7,9 +7,7 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from consul_docker_host.testbed.images import put_file
-from pyinfra_deploy.remote import script
-from tests.install.package_edits import QUERIES, write_version
+from tests.install.package_edits import QUERIES, install, write_version
 from tests.support.packages import ADDRESS, DIG, NAME, wait_for_consul
 from tests.support.releases import export_last_release, run_task
 from tests.support.variants import build_variant
@@ -58,11 +56,6 @@ def new_host(lab, ready, upstream, distribution):
             yield host
 
     return start
-
-
-def install(host, package):
-    put_file(host.container, f"/var/tmp/{package.name}", package)
-    return host.run(script.command("install.sh", package.suffix[1:], f"/var/tmp/{package.name}"), seconds=300).output
 
 
 def seen_on(host):

@@ -32,13 +32,18 @@ class Failed(NamedTuple):
     log: str
 
 
-def probe_units(host: Host) -> tuple[Failed, ...]:
-    """Return the overlay's units that do not work, and the one that has failed to load a disk image's containers."""
+def show_units(host: Host) -> list[Unit]:
+    """Return the overlay's units, and the one that loads a disk image's containers."""
     names = sorted({name.replace("@.", "@*.") for name in _names(host) if not overlay.LEFT_OUT.fullmatch(name)})
     if matching(host, f"{state.PRELOAD}/*"):
         names.append(f"{PROGRAM}-preload.service")
-    units = systemd.show(*names).values() if names else ()
-    wanted = set(_wanted_by_target(host)) if names else set()
+    return list(systemd.show(*names).values()) if names else []
+
+
+def probe_units(host: Host) -> tuple[Failed, ...]:
+    """Return those of these units that do not work."""
+    units = show_units(host)
+    wanted = set(_wanted_by_target(host)) if units else set()
     return tuple(
         Failed(unit, _log(unit.name))
         for unit in units
@@ -79,15 +84,20 @@ def _log(unit: str) -> str:
     return " | ".join(map(shorten, reversed(list(kept)[:LOG_LINES])))
 
 
+def describe(failed: Failed) -> str:
+    """Return what is wrong with a unit."""
+    unit, log = failed
+    if unit.is_missing:
+        return f"{unit.name}: is wanted, but does not exist"
+    state = "has failed" if unit.active == "failed" else "keeps restarting"
+    return f"{unit.name}: {'cannot be loaded' if unit.is_unusable else state}{f'; its log: {log}' if log else ''}"
+
+
 def check(facts: Facts) -> Iterator[Finding]:
     """Yield a line for each such unit."""
-    for unit, log in facts.failed_units:
-        name = unit.name
-        if unit.is_missing:
-            yield broken(f"{name}: is wanted, but does not exist", "correct Wants= in the overlay, or add the unit")
-        else:
-            state = "has failed" if unit.active == "failed" else "keeps restarting"
-            text = f"{name}: {'cannot be loaded' if unit.is_unusable else state}{f'; its log: {log}' if log else ''}"
-            yield broken(
-                text, f"journalctl -u {name}; after a fix: systemctl reset-failed {name} && systemctl start {name}"
-            )
+    for failed in facts.failed_units:
+        name = failed.unit.name
+        remedy = f"journalctl -u {name}; after a fix: systemctl reset-failed {name} && systemctl start {name}"
+        if failed.unit.is_missing:
+            remedy = "correct Wants= in the overlay, or add the unit"
+        yield broken(describe(failed), remedy)

@@ -127,6 +127,10 @@ take_effect() {
     systemctl --no-block try-restart consul-docker-host-watch.service \
         consul-docker-host-forwarder.service >/dev/null 2>&1 || true
     systemctl --no-block reload NetworkManager.service >/dev/null 2>&1 || true
+    if [ "$1" = upgraded ] && grep -qs /systemd/system/ /usr/share/consul-docker-host/overlay; then
+        CONSUL_DOCKER_HOST_FORMER=$version CONSUL_DOCKER_HOST_REINSTALL=$2$version \
+            consul-docker-host failed-units || true
+    fi
 }
 
 # keep_files_at_symlinks: see symlinks.sh
