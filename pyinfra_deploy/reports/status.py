@@ -46,7 +46,7 @@ def report_status(hosts: Hosts, *, as_json: bool, everyone: Hosts | None = None)
     parts = {name: comparable(data) for name, data in hosts.items()}
     compared = compare(hosts, {name: each.data for name, each in parts.items() if each.data is not None})
     readable = (name for name, each in compared.items() if each.step != "connect" and TOO_OLD not in each.reason)
-    answers, _ = ask({name: hosts[name] for name in readable}, look, silent)
+    answers, _ = ask({name: hosts[name] for name in readable}, read_status, silent)
     rows = [described(compared[name], answers.get(name) or {}, parts[name].missing) for name in hosts]
     warnings = _fleet_warnings({**(everyone or {}), **hosts}, compared, answers)
     closing = list(_closing_lines(rows, compared))
@@ -128,7 +128,7 @@ def has_other_consul(compared: Outcome) -> bool:
     return not compared.is_good and any(line.startswith("consul: ") for line in compared.differences)
 
 
-def look(opened: Session, host: Host) -> dict[str, Any]:
+def read_status(opened: Session, host: Host) -> dict[str, Any]:
     """Return who the host's agent is, what its own check finds, what it runs, and its record of deploys."""
     check = opened.fact(host, Check) or {}
     state = str(check.get("state") or "")

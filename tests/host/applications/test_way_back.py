@@ -1,8 +1,11 @@
 """After an upgrade that does not serve, a host names the fault and the last version that has served."""
 
+from types import SimpleNamespace
+
 import pytest
 
 from host_program.applications import outcome, way_back
+from host_program.health.checks.application import Seen, check
 from host_program.system import systemd
 from host_program.system.output import Failure
 from tests.host.applications.kit import ship
@@ -53,3 +56,13 @@ def test_the_package_manager_prints_the_fault_and_the_way_back(upgrade, monkeypa
     capsys.readouterr()
     outcome.report(application, unit)
     assert capsys.readouterr().err.endswith(f"shop-web-1 has stopped: it exited with 1; to go back: {APT}1.0.0\n")
+
+
+def test_check_names_the_version_that_still_serves(host):
+    loaded = ship(host, {"compose.yaml": "web:1"}).host
+    back = way_back.WayBack("1.0.0", f"{APT}1.0.0")
+    seen = Seen("shop", systemd.Unit("shop"), error="the disk is full", remedy="free 10 MB", way_back=back)
+    facts = SimpleNamespace(host=loaded, is_root=True, applications=(seen,), withheld=())
+    (finding,) = check(facts)
+    assert finding.text == "shop: the disk is full; the former version still serves (1.0.0)"
+    assert finding.remedy == f"free 10 MB; to go back: {APT}1.0.0"
