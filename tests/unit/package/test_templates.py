@@ -152,9 +152,7 @@ def rendered(settings: Settings, work: Workspace) -> Plan | None:
     """Render the settings; None where the archive's key, a file of the building machine, cannot be had."""
     if not (work.root / settings.repository.key_file).is_file():
         return None
-    return render_tree(
-        settings, PACKAGE, collect_payload(PACKAGE, work.files) + collect_program(work.program), work
-    )
+    return render_tree(settings, PACKAGE, collect_payload(PACKAGE, work.files) + collect_program(work.program), work)
 
 
 @functools.cache
