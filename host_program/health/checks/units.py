@@ -78,7 +78,8 @@ def _log(unit: str) -> str:
     lines = run("journalctl", "--quiet", "--boot", "--output=cat", "--lines=30", f"--unit={unit}").out.splitlines()
     # systemd's own lines about a restart would push the cause out.
     noise = re.compile(
-        r"(Started|Starting|Stopped|Stopping|Failed to start) |.*: (Scheduled|Start request|Failed with|Consumed)"
+        r"(Started|Starting|Stopped|Stopping|Failed to start) "
+        r"|.*: (Scheduled|Start request|Failed with|Consumed|Deactivated)"
     )
     kept = dict.fromkeys(line.removeprefix(f"{unit}: ") for line in reversed(lines) if not noise.match(line))
     return " | ".join(map(shorten, reversed(list(kept)[:LOG_LINES])))
