@@ -98,7 +98,8 @@ def test_the_first_release_installs_and_names_the_next_step(hosts, cdh):
     )
     for host in hosts:
         assert NEXT + FIRST_STEP in host.run(f"curl -fsS {URL}/install.sh | sh", seconds=300).output
-        assert "broken" not in host.run([NAME, "check"], check=False, seconds=120).stdout
+        report = host.run([NAME, "check"], check=False, seconds=120).stdout
+        assert "broken" not in report, report
     members.form(hosts[:1], hosts[1:])
     for host in hosts:
         host.wait_until(f"docker exec shop-web-1 sh -c 'printf {host.name} >/data/orders'", 60)

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
 from host_program.health.checks.reasons import with_complaint
-from host_program.health.finding import Finding, broken, ok, warn
+from host_program.health.finding import Finding, broken, ok, starting, warn
 from host_program.health.probes.network import Guard
 from host_program.settings import FILE, SET, Host
 from host_program.system import systemd
@@ -51,8 +51,7 @@ def check(facts: Facts) -> Iterator[Finding]:
     elif not guard.has_answered:
         yield warn("nft did not answer in time, so the rules are unknown", "run the check again")
     elif not guard.is_current:
-        reason = f": {failure}" if is_failed else ""
-        yield broken(f"{address} is reachable from the network{reason}", RESTART)
+        yield _of_wrong_rules(facts, failure)
     elif guard.refused:
         yield warn(
             f"{' '.join(guard.refused)} is connected to the network: its containers are blocked",
@@ -73,6 +72,12 @@ def check(facts: Facts) -> Iterator[Finding]:
         yield warn(f"in place, but {failure}", RESTART)
     else:
         yield ok(f"only this host and its containers can reach {address}{servers(facts.host, guard)}")
+
+
+def _of_wrong_rules(facts: Facts, failure: str) -> Finding:
+    if facts.unit(systemd.GUARD).has_job:
+        return starting("its rules are about to be loaded")
+    return broken(f"{facts.host.built_in.address} is reachable from the network{failure and f': {failure}'}", RESTART)
 
 
 def servers(host: Host, guard: Guard) -> str:

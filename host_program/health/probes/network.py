@@ -3,15 +3,19 @@
 from __future__ import annotations
 
 import os
+import time
 from typing import NamedTuple
 
 from host_program.consul import advertise
 from host_program.consul.private_network import INNER
-from host_program.firewall import plan
+from host_program.firewall import nft, plan
 from host_program.firewall.port_facts import PortFacts
 from host_program.health.probes import unapplied
 from host_program.settings import LIBRARY, OTHER_LINK, Host, read_built_in
 from host_program.system.process import have, run
+
+# The watch follows a new bridge or port within these pauses, also while it backs off.
+CATCH_UP_PAUSES = (0.5, 1.0, 2.0)
 
 
 class Network(NamedTuple):
@@ -72,10 +76,12 @@ def probe_guard(host: Host) -> Guard:
     """Compare the guard's tables with the wanted ones, which only root can."""
     if not have("nft"):
         return Guard(has_nft=False, is_current=False, refused=())
-    made = plan.make(host)
-    # The item "settings" reports a change that is not applied yet.
-    if not made.comparison.is_current and not host.problems and unapplied.keys(host):
-        made = plan.make(unapplied.applied(host))
+    made = _plan_applied(host)
+    for pause in CATCH_UP_PAUSES:
+        if made.comparison.is_current or not made.comparison.has_answered or not nft.exists("ip"):
+            break
+        time.sleep(0 if host.root else pause)
+        made = _plan_applied(host)
     return Guard(
         has_nft=True,
         is_current=made.comparison.is_current,
@@ -88,3 +94,11 @@ def probe_guard(host: Host) -> Guard:
         is_refusing=made.policy.is_refusing,
         ports=made.policy.ports,
     )
+
+
+def _plan_applied(host: Host) -> plan.Plan:
+    made = plan.make(host)
+    # The item "settings" reports a change that is not applied yet.
+    if not made.comparison.is_current and not host.problems and unapplied.keys(host):
+        return plan.make(unapplied.applied(host))
+    return made
