@@ -121,7 +121,7 @@ def content_key(parts: Iterable[bytes | str]) -> str:
     """Return one hexadecimal key for these values; each is framed by its length, so that no two lists share a key."""
     digest = hashlib.sha256()
     for part in parts:
-        data = part.encode() if isinstance(part, str) else part
+        data = part.encode(errors="surrogateescape") if isinstance(part, str) else part
         digest.update(len(data).to_bytes(8, "big"))
         digest.update(data)
     return digest.hexdigest()

@@ -22,7 +22,6 @@ from consul_docker_host.image.sbom import describe
 
 VERSION = 1
 ZEROS = memoryview(bytes(1 << 20))
-FILE_TYPES = {stat.S_IFDIR: "d", stat.S_IFLNK: "l", stat.S_IFCHR: "c", stat.S_IFBLK: "b", stat.S_IFIFO: "p"}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -67,7 +66,7 @@ def lines_of(tree: Path) -> Iterator[tuple[str, str]]:
         for name in (*folders, *names):
             path = Path(parent, name)
             status = path.lstat()
-            file_type = FILE_TYPES.get(stat.S_IFMT(status.st_mode), "f")
+            file_type = stat.filemode(status.st_mode)[0].replace("-", "f")
             content = ""
             if file_type == "l":
                 content = str(path.readlink())

@@ -3,6 +3,7 @@
 import hashlib
 import json
 import os
+import stat
 from pathlib import Path
 
 import pytest
@@ -130,3 +131,13 @@ def test_spdx_names_each_package_once_with_its_address() -> None:
     assert len({each["SPDXID"] for each in document["packages"]}) == 2
     locators = [each["externalRefs"][0]["referenceLocator"] for each in document["packages"]]
     assert locators[1] == "pkg:deb/debian/libc%2B%2B1@1:14~rc1%2Bb1?arch=amd64"
+
+
+def test_sockets_pipes_and_names_of_any_bytes_are_listed(tmp_path):
+    os.mknod(tmp_path / "socket", stat.S_IFSOCK | 0o600)
+    os.mkfifo(tmp_path / "pipe")
+    (tmp_path / "caf\udce9").symlink_to("\udce9")
+    manifest = Manifest(inputs={}, packages={}, files=dict(lines_of(tmp_path)))
+    assert {name: line[0] for name, line in manifest.files.items()} == {"socket": "s", "pipe": "p", "caf\udce9": "l"}
+    (tmp_path / "manifest").write_text(manifest.text())
+    assert read_manifest(tmp_path / "manifest") == manifest
