@@ -19,7 +19,7 @@ rm -rf /var/backups/consul-docker-host
 for file in ${BACKUP_DIR:+"$BACKUP_DIR"/*.tar.gz}; do
     [ ! -e "$file" ] || refuse "$file is a backup"
 done
-rm -rf /var/tmp/bake /tmp/* /var/lib/cloud/* /var/lib/consul/* /opt/consul/*
+rm -rf /var/tmp/bake /tmp/* /tmp/.[!.]* /var/lib/cloud/* /var/lib/consul/* /opt/consul/*
 rm -f /etc/ssh/ssh_host_* /etc/hostname /var/lib/dbus/machine-id \
     /var/lib/systemd/random-seed /var/lib/systemd/credential.secret
 rm -rf /var/cache/apt/* /var/lib/apt/lists/* /var/cache/ldconfig/aux-cache \
