@@ -14,8 +14,9 @@ from host_program import restarts, state
 from host_program.consul import advertise, running
 from host_program.consul.config import agent_config, effective
 from host_program.consul.config.effective import Effective
+from host_program.consul.config.unit import PACKAGED_UNIT
 from host_program.consul.rendering import autojoin, recursors, render, reserved_ports
-from host_program.consul.stored import data, identity, keyring
+from host_program.consul.stored import data, identity
 from host_program.dns import dnsmasq_conf, resolv_conf
 from host_program.dns import plan as dns_plan
 from host_program.dns.backends import resolved
@@ -85,7 +86,7 @@ def inputs(host: Host, config: Effective) -> list[str]:
         *(host.values[key] for key in host.built_in.secrets),
         *(path_of("consul") or "", path_of("dnsmasq") or ""),
         *agent_config.paths(theirs),
-        f"{data.directory(host, config)}/{keyring.LAN}",
+        f"{data.directory(host, config)}/{data.LAN_KEYRING}",
         *(each.value.partition(",")[0] for each in options.options if each.key in {"conf-dir", "conf-file"}),
         *(file for file in options.values("resolv-file") if not file.startswith(("/run/", resolv_conf.FILE))),
         *(path for unit in (host.built_in.consul_unit, systemd.DNSMASQ) for path in _unit_inputs(host, unit)),
@@ -98,7 +99,7 @@ def inputs(host: Host, config: Effective) -> list[str]:
 def _obstacles(host: Host, config: Effective, dnsmasq: dns_plan.DnsmasqPlan) -> Iterator[str]:
     """Yield why the present files are not all that the next start needs."""
     yield from (f"this host has {path}" for path in UNUSUAL if path.exists(host))
-    if host.built_in.consul_unit != agent_config.PACKAGED_UNIT:
+    if host.built_in.consul_unit != PACKAGED_UNIT:
         yield "Consul runs in a container"
     if autojoin.PROVIDER in host.values["RETRY_JOIN"]:
         yield "the cloud is asked for the servers"
@@ -110,7 +111,7 @@ def _obstacles(host: Host, config: Effective, dnsmasq: dns_plan.DnsmasqPlan) -> 
     network = advertise.Network(host)
     if not network.default_interface or identity.recorded(host) != identity.observe(host, config, network):
         yield "Consul has not started with this name and address"
-    if keyring.read_keyring(host, config) not in ([], [config.config.text("encrypt")]):
+    if data.read_keyring(host, config) not in ([], [config.config.text("encrypt")]):
         yield "the gossip key is being changed"
     if reserved_ports.wanted(host):
         yield "Consul's ports have to be reserved"

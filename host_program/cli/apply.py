@@ -8,7 +8,7 @@ from host_program.applications import plan as applications
 from host_program.applications import way_back
 from host_program.applications.project import Application
 from host_program.applications.selection import describe_withheld, selected
-from host_program.consul import own_address
+from host_program.consul import advertise
 from host_program.consul.config import effective
 from host_program.consul.restarting.restart import wait_until_ready
 from host_program.health import unfit_settings
@@ -80,7 +80,7 @@ def _report(reconciliation: Reconciliation) -> None:
 
 def _wait_for_consul(host: Host) -> None:
     """Wait until Consul is ready, unless it lacks its address; it starts by itself as soon as the host has that."""
-    if fault := own_address.find_fault(host, effective.read(host).config.text("bind_addr")):
+    if fault := advertise.find_fault(host, effective.read(host).config.text("bind_addr")):
         warn(f"Consul cannot start: {'; '.join(fault)}")
     elif not wait_until_ready(host, WAIT_SECONDS * timeout_factor()):
         warn(f"Consul is not ready yet; see {PROGRAM} check")

@@ -9,8 +9,9 @@ import re
 from typing import Any, NamedTuple
 
 from host_program.consul import api, running
-from host_program.consul.config import agent_config, effective
+from host_program.consul.config import effective
 from host_program.consul.config.effective import BUILT_IN, Effective
+from host_program.consul.config.redact import without_secrets
 from host_program.settings import FILE, WRONG, Host
 from host_program.system import output
 
@@ -106,9 +107,9 @@ def _of_consul(effective_config: Effective, key: str, described: dict[str, Any])
     if key not in effective_config.config.values:
         # What nothing sets is Consul's own choice, which only the agent knows for certain.
         is_known = now not in (None, "", []) or key in effective.DEFAULTS
-        value = agent_config.without_secrets(key, now) if now not in (None, "", []) else effective.DEFAULTS.get(key)
+        value = without_secrets(key, now) if now not in (None, "", []) else effective.DEFAULTS.get(key)
         return Setting(key, value, (AGENT if now is not None else "consul's own") if is_known else "")
-    value = agent_config.without_secrets(key, effective_config.config.get(key))
+    value = without_secrets(key, effective_config.config.get(key))
     return Setting(key, value, effective_config.config.source(key), now if _differs(key, value, now) else None)
 
 

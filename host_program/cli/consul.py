@@ -5,11 +5,11 @@ from __future__ import annotations
 import os
 
 from host_program import restarts, state
-from host_program.consul import advertise, credentials, running, secret_files
+from host_program.consul import advertise, running, secret_files
 from host_program.consul.config import effective
 from host_program.consul.rendering import autojoin, reserved_ports, storage
 from host_program.consul.rendering.render import plan
-from host_program.consul.stored import data, identity, keyring
+from host_program.consul.stored import data, identity
 from host_program.containers.registrar import last_boot
 from host_program.settings import APPLY, Host, load_host, shell
 from host_program.system import queries, systemd
@@ -54,7 +54,7 @@ def render(host: Host, arguments: list[str]) -> int:
             return REPORTED
         if host.built_in.registrator and not state.CONSUL_STARTED.exists(host):
             last_boot.discard(host, data.directory(host, config))
-        keyring.prepare_start(host, config)
+        data.prepare_keyring(host, config)
         restarts.record(host, restarts.consul(host))
         running.record(host, config.config)
         # The first boot of an image runs no apply. A full disk has been reported for the copy of Consul's files.
@@ -86,16 +86,16 @@ def restart(host: Host, arguments: list[str]) -> int:
 def discard_keyring(host: Host, arguments: list[str]) -> int:
     """Keep a member's Consul from returning to its cluster after a removal, without its role and certificates."""
     del arguments
-    keyring.discard(host, effective.read(host))
+    data.discard_keyring(host, effective.read(host))
     return 0
 
 
 def registrator_token(host: Host, arguments: list[str]) -> int:
     """Write Registrator's token for its container; if its file is wrong, report it and keep the former token."""
     del arguments
-    found = credentials.read(host, [credentials.REGISTRATOR], "the former token is kept")
+    found = secret_files.read_named(host, [secret_files.REGISTRATOR], "the former token is kept")
     for line in found.problems:
         report(line)
-    execute(credentials.registrator_token(host, found))
+    execute(secret_files.registrator_token(host, found))
     restarts.record(host, restarts.registrar(host))
     return 0

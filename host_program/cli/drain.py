@@ -10,8 +10,8 @@ from host_program.cli.confirm import confirm
 from host_program.cluster import store
 from host_program.consul import api, quorum, releases
 from host_program.consul.admin import maintenance
-from host_program.consul.credentials import MANAGEMENT
 from host_program.consul.restarting import turn
+from host_program.consul.secret_files import MANAGEMENT
 from host_program.containers import drain as draining
 from host_program.containers.drain import Node
 from host_program.health.probes import servers

@@ -8,7 +8,7 @@ from collections.abc import Sequence
 
 from host_program.cli.check import as_text
 from host_program.cli.commands import USAGE
-from host_program.cluster import activate, create, enrol, join_token, peers, preconditions, renewal, store
+from host_program.cluster import activate, enrol, join_token, peers, preconditions, renewal, store
 from host_program.cluster.join_token import PREFIX, SIZE_LIMIT, JoinToken
 from host_program.health.checks import Line, walk
 from host_program.health.facts import gather
@@ -32,7 +32,7 @@ def init(host: Host) -> int:
     with store.exclusive(host, "init") as found:
         if found.member and not found.member.is_server:
             raise Failure(f"this host is a client of a cluster, and is unchanged; to leave first: {PROGRAM} leave")
-        member = create.complete(_resume(found) if found.member else create.create(found))
+        member = enrol.complete_cluster(_resume(found) if found.member else enrol.create_cluster(found))
     report(member)
     say(
         "",

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Sequence
 
-from host_program.consul.config import agent_config
+from host_program.consul.config.redact import without_secrets
 from host_program.health import adoption, survey
 from host_program.health.adoption import TELLING, Adoption, Item
 from host_program.health.survey import ENGINES, FIREWALLS, Facts
@@ -92,7 +92,7 @@ def as_json(facts: Facts, plan: Adoption, changes: Sequence[Change] | None = Non
     theirs, agent = facts.effective.theirs, facts.agent
     command = theirs.command
     shown = {
-        key: {"value": agent_config.without_secrets(key, value.value), "source": value.source}
+        key: {"value": without_secrets(key, value.value), "source": value.source}
         for key, value in theirs.values.items()
         if key in TELLING
     }

@@ -13,7 +13,7 @@ from host_program.applications import project
 from host_program.cli.commands import USAGE
 from host_program.consul import admission, secret_files
 from host_program.consul.config import agent_config
-from host_program.consul.config.agent_config import without_secrets
+from host_program.consul.config.redact import without_secrets
 from host_program.settings import FILE, LIBRARY, Host
 from host_program.settings.edit import edit
 from host_program.settings.membership import NO_LINE

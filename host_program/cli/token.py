@@ -7,7 +7,7 @@ import re
 from host_program.cli.commands import USAGE
 from host_program.cluster import invitations, join_token, preconditions, store
 from host_program.cluster.invitations import Issued
-from host_program.cluster.reach import shown_time
+from host_program.cluster.join_token import shown_time
 from host_program.settings import Host
 from host_program.settings.values import shown
 from host_program.system.output import Failure, say

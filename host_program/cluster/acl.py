@@ -1,4 +1,7 @@
-"""Create and retire the policies and tokens, and store what a joining host fetches. All can be repeated."""
+"""Keep a cluster's secrets in Consul: policies, tokens, what a joining host fetches, and the state of a rotation.
+
+Each step can be repeated, on any server.
+"""
 
 from __future__ import annotations
 
@@ -6,7 +9,7 @@ import hashlib
 import json
 import uuid
 from collections.abc import Collection, Mapping
-from typing import Any
+from typing import Any, NamedTuple
 
 from host_program.cluster import manage, store
 from host_program.consul import api
@@ -38,6 +41,7 @@ FORMER_RULES = {
         "it now has node:write, which a host's own checks in /etc/consul.d need",
     ),
 }
+ROTATION = f"{PROGRAM}-rotation"
 
 
 def policy(host: Host, name: str) -> dict[str, str]:
@@ -176,3 +180,37 @@ def find_query(queries: Any, name: str) -> dict[str, Any]:
 
 def _files(host: Host, names: tuple[str, ...]) -> dict[str, str]:
     return {name: store.read(host, name) for name in names}
+
+
+class Rotation(NamedTuple):
+    """The new files of a membership by name, and the accessors of the tokens that they replace.
+
+    ``expelled`` and ``absent`` are names of nodes for which it does not wait. ``is_open`` is true once the cluster
+    accepts the new secrets, so that members may take them.
+    """
+
+    files: dict[str, str]
+    former: list[str]
+    expelled: list[str]
+    absent: list[str]
+    is_open: bool = False
+
+
+def read_rotation(host: Host) -> Rotation | None:
+    """Return the rotation that is under way, if there is one."""
+    found = find_query(manage.call(host, "GET", "query"), ROTATION)
+    if not found:
+        return None
+    fields = json.loads(found["Token"])
+    return Rotation(**{name: fields[name] for name in Rotation._fields})
+
+
+def write_rotation(host: Host, rotation: Rotation, *, is_first: bool = False) -> None:
+    """Store a rotation; of two servers that begin one at the same time, one fails."""
+    store_query(host, ROTATION, rotation._asdict(), is_first=is_first)
+
+
+def remove_rotation(host: Host) -> None:
+    """Record that no rotation is under way."""
+    if found := find_query(manage.call(host, "GET", "query"), ROTATION):
+        manage.call(host, "DELETE", f"query/{found['ID']}")

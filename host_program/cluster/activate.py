@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from host_program import restarts, state
 from host_program.consul.config import effective
-from host_program.consul.config.agent_config import PACKAGED_UNIT
+from host_program.consul.config.unit import PACKAGED_UNIT
 from host_program.consul.rendering import render
 from host_program.consul.restarting import restart
 from host_program.consul.stored import data
@@ -64,3 +64,11 @@ def reload_consul(host: Host, *, has_key: bool = False) -> bool:
     for line in planned.problems:
         report(line)
     return changes.execute(restart.reload_if_stale(host)) and is_written and planned.is_ok
+
+
+def control_consul(host: Host, verb: str) -> None:
+    """Start or stop Consul's unit; a start is only requested, because a unit of Type=notify waits for a leader."""
+    unit = host.built_in.consul_unit
+    done = run("systemctl", *(["--no-block"] if verb == "start" else []), verb, unit, seconds=120)
+    if not done.is_ok:
+        raise Failure(f"systemctl {verb} {unit} failed: {shorten(done.err)}")

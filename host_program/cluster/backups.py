@@ -10,7 +10,7 @@ import time
 from collections.abc import Iterable
 
 from host_program import settings
-from host_program.cluster import archive, local, snapshot, store
+from host_program.cluster import archive, snapshot, store
 from host_program.consul import quorum, secret_files
 from host_program.consul.api import ALIVE
 from host_program.consul.config import effective
@@ -39,7 +39,7 @@ def main(host: Host, arguments: list[str]) -> int:
     del arguments
     if problems := [each for each in host.problems if each.key.startswith("BACKUP_")]:
         raise Failure(str(problems[0]))
-    if not host.values["BACKUP_DIR"] or not snapshot.is_server(host) or local.is_forming(host):
+    if not host.values["BACKUP_DIR"] or not snapshot.is_server(host) or store.is_forming(host):
         return 0
     if not wait_until(lambda: snapshot.has_leader(host), LEADER_SECONDS):
         raise Failure(f"no backup is made, because the cluster has no leader; see {PROGRAM} check")

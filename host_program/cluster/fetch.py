@@ -10,10 +10,11 @@ import socket
 import ssl
 import time
 from collections.abc import Iterator
-from typing import Any
+from functools import partial
+from typing import Any, NamedTuple
 
-from host_program.cluster import acl, reach
-from host_program.cluster.join_token import JoinToken
+from host_program.cluster import acl
+from host_program.cluster.join_token import JoinToken, shown_time
 from host_program.consul import admin_agent, advertise, api
 from host_program.consul.api import ALIVE
 from host_program.consul.config import effective
@@ -23,7 +24,8 @@ from host_program.system import certificates
 from host_program.system.files import read_text, write_private
 from host_program.system.http import with_port
 from host_program.system.output import PROGRAM, Failure, shorten
-from host_program.system.process import wait_until
+from host_program.system.process import timeout_factor, wait_until
+from host_program.system.threads import start_thread
 
 # The policy of a client's join token may register nodes of this name alone.
 NODE_PREFIX = f"{PROGRAM}-join-"
@@ -36,6 +38,14 @@ SKEW_LIMIT = 60
 NO_SUCH_TOKEN = "ACL not found"  # noqa: S105
 # And those for a token without rights, and for another gossip key.
 ROTATED = re.compile("AutoEncrypt.*Permission denied|[Nn]o installed keys could decrypt")
+PROBE_SECONDS = 3.0
+# The first byte of a connection to a server's RPC port by a client that has no certificate yet.
+WITHOUT_CERTIFICATE = b"\x07"
+# OpenSSL's X509_V_ERR_CERT_NOT_YET_VALID and X509_V_ERR_CERT_HAS_EXPIRED.
+TOO_EARLY, TOO_LATE = 9, 10
+# A new certificate is valid from this second on, and clocks differ a little.
+EARLY_SECONDS = 10
+SET_CLOCK = "set the clock of the host on which it is wrong: timedatectl set-ntp true"
 
 
 @contextlib.contextmanager
@@ -65,13 +75,13 @@ def _reachable(host: Host, token: JoinToken) -> tuple[list[str], str]:
     """Return where to join, and this host's address there. RETRY_JOIN finds servers that are newer than the token."""
     entries = advertise.join_addresses(host.values["RETRY_JOIN"])
     plain = [each for each in entries if " " not in each and "provider=" not in each and each.count(":") != 1]
-    probes = reach.probe_all(token, list(dict.fromkeys((*token.servers, *plain))))
+    probes = _probe_all(token, list(dict.fromkeys((*token.servers, *plain))))
     good = [each for each in probes if each.source]
     if good:
         return [each.server for each in good], advertise.required(host) or good[0].source
     others = [each for each in entries if each not in plain]
     if not others or any(each.code for each in probes):
-        raise reach.failure(token, probes)
+        raise _explain_probes(token, probes)
     return others, advertise.required(host) or advertise.Network(host).default_address
 
 
@@ -117,7 +127,7 @@ def _wait(host: Host, token: JoinToken, directory: str, process: Any) -> None:
         raise Failure(token.before_rotation)
     if any(NO_SUCH_TOKEN in line for line in lines):
         if 0 < token.expires <= time.time():
-            raise Failure(f"the join token expired at {reach.shown_time(token.expires)}; {token.new_one}")
+            raise Failure(f"the join token expired at {shown_time(token.expires)}; {token.new_one}")
         raise Failure(f"the join token was revoked; {token.new_one}")
     complaints = [line.partition("] ")[2] or line for line in lines if "rror" in line]
     reason = shorten(complaints[-1] if complaints else "they are silent")
@@ -135,8 +145,8 @@ def _require_clock(path: str, began: float) -> None:
         with context.wrap_socket(plain) as secure:
             theirs = certificates.read_der(secure.getpeercert(binary_form=True) or b"").begin + BACKDATED
     if not began - SKEW_LIMIT <= theirs <= time.time() + SKEW_LIMIT:
-        clocks = f"this host's clock says {reach.shown_time()}, and the servers' {reach.shown_time(theirs)}"
-        raise Failure(f"{clocks}; {reach.SET_CLOCK}")
+        clocks = f"this host's clock says {shown_time()}, and the servers' {shown_time(theirs)}"
+        raise Failure(f"{clocks}; {SET_CLOCK}")
 
 
 def _require_name(host: Host, members: list[Any]) -> None:
@@ -169,3 +179,61 @@ def read_files(host: Host, token: JoinToken, at: str | None = None) -> dict[str,
     if ask("acl/token/self", keys).is_ok:
         files[membership.KEYS_TOKEN] = f"{keys}\n"
     return files
+
+
+class Probe(NamedTuple):
+    """A server, this host's address toward it, and why it is of no use; ``code`` is OpenSSL's, if it has answered."""
+
+    server: str
+    source: str = ""
+    fault: str = ""
+    code: int = 0
+
+
+def _probe_all(token: JoinToken, servers: list[str]) -> list[Probe]:
+    """Find out which servers answer with a certificate of the token's CA, before any secret is sent to them."""
+    end = time.monotonic() + EARLY_SECONDS
+    while True:
+        futures = [start_thread(partial(_probe, token, server)) for server in servers]
+        probes = [future.result() for future in futures]
+        if all(each.code != TOO_EARLY for each in probes) or any(each.source for each in probes):
+            return probes
+        if time.monotonic() >= end:
+            return probes
+        time.sleep(1)
+
+
+def _explain_probes(token: JoinToken, probes: list[Probe]) -> Failure:
+    """Return why none of the servers is of use."""
+    for each in probes:
+        if each.code in {TOO_EARLY, TOO_LATE}:
+            verdict = "is not valid yet" if each.code == TOO_EARLY else "has expired"
+            return Failure(
+                f"by this host's clock, {shown_time()}, the certificate of {each.server} {verdict}; {SET_CLOCK}"
+            )
+    for each in probes:
+        if each.code:
+            return Failure(f"the server at {each.server} belongs to another cluster than this token; {token.new_one}")
+    server, gossip, _ = token.ports.split()
+    faults = ", ".join(f"{each.server}: {each.fault}" for each in probes)
+    return Failure(
+        f"no server answers ({faults}); start one, or open TCP {server}, and TCP and UDP {gossip}, to it;"
+        f" if the servers were replaced, {token.new_one}; or name them here, and repeat: {SET} RETRY_JOIN=ADDRESSES"
+    )
+
+
+def _probe(token: JoinToken, server: str) -> Probe:
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.load_verify_locations(cadata=token.ca)
+    try:
+        with socket.create_connection((server, int(token.ports.split()[0])), PROBE_SECONDS * timeout_factor()) as plain:
+            plain.sendall(WITHOUT_CERTIFICATE)
+            with context.wrap_socket(plain, server_hostname=f"server.{token.datacenter}.{token.domain}") as secure:
+                return Probe(server, secure.getsockname()[0])
+    except ssl.SSLCertVerificationError as error:
+        return Probe(server, fault=error.verify_message, code=error.verify_code)
+    except (ssl.SSLError, ConnectionResetError):
+        # It listens, but has no TLS or gives no certificates to clients.
+        return Probe(server, fault="no TLS", code=-1)
+    except OSError as error:
+        return Probe(server, fault=shorten(error.strerror or "timed out"))

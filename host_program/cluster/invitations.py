@@ -6,7 +6,7 @@ import calendar
 import time
 from typing import Any, NamedTuple
 
-from host_program.cluster import acl, manage, peers, rotation_record, store
+from host_program.cluster import acl, manage, peers, store
 from host_program.cluster.join_token import JoinToken
 from host_program.consul import secret_files
 from host_program.settings import Host, membership
@@ -33,7 +33,7 @@ class Issued(NamedTuple):
 def issue(host: Host, role: str, seconds: int) -> JoinToken:
     """Create a join token that expires after ``seconds`` (0: never)."""
     is_server = role == "server"
-    rotation = rotation_record.read(host)
+    rotation = acl.read_rotation(host)
     if rotation and not rotation.is_open:
         raise Failure(f"a rotation of the secrets has only begun; unless it still runs, repeat it: {PROGRAM} rotate")
     new = rotation.files if rotation else {}

@@ -8,6 +8,7 @@ from __future__ import annotations
 import base64
 import json
 import re
+import time
 import zlib
 from typing import NamedTuple
 
@@ -80,3 +81,8 @@ def parse(content: bytes) -> JoinToken:
     except (ValueError, KeyError, TypeError, zlib.error):
         pass
     raise ValueError(f"is a damaged or incomplete join token; copy all of it, or {_new_one(role)}")
+
+
+def shown_time(seconds: float | None = None) -> str:
+    """Return a time, by default the present one, for a message."""
+    return time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime(seconds))

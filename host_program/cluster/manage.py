@@ -5,9 +5,9 @@ from __future__ import annotations
 from typing import Any
 
 from host_program.consul import api
-from host_program.consul.client import SECONDS as SECONDS  # noqa: PLC0414 - exported
-from host_program.consul.client import Client
-from host_program.consul.credentials import MANAGEMENT
+from host_program.consul.api import SECONDS as SECONDS  # noqa: PLC0414 - exported
+from host_program.consul.api import Client
+from host_program.consul.secret_files import MANAGEMENT
 from host_program.settings import Host
 
 

@@ -11,7 +11,7 @@ import socket
 from host_program import settings
 from host_program.applications import plan, project, selection, serving
 from host_program.applications.project import KEY, Application
-from host_program.cluster import archive, local
+from host_program.cluster import archive, store
 from host_program.cluster.archive import Backup
 from host_program.consul.config import effective
 from host_program.containers.registrar import UnansweredError
@@ -41,7 +41,7 @@ def limit_applications(host: Host, backup: Backup) -> Host:
             f"This host will not run {', '.join(dropped)}, so that it publishes no further instance and no empty"
             f" database. No data is deleted, and {FILE} gets {KEY}={_as_value(kept)}."
         )
-        host = local.set_keys(host, {KEY: host.normalise(KEY, _as_value(kept))})
+        host = store.set_keys(host, {KEY: host.normalise(KEY, _as_value(kept))})
     _remove_others(host, kept)
     return host
 

@@ -8,8 +8,8 @@ from host_program import state
 from host_program.consul import admin_agent, advertise, missing, releases, version
 from host_program.consul.config import effective
 from host_program.consul.config.effective import Effective
-from host_program.consul.credentials import TOKEN_KEYS
 from host_program.consul.rendering.member import record_problem
+from host_program.consul.secret_files import TOKEN_KEYS
 from host_program.consul.stored import data
 from host_program.settings import FILE, SET, UNSET, Host, membership
 from host_program.settings.membership import Member

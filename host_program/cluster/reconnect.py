@@ -7,21 +7,25 @@ between requests for a certificate, and never resolves RETRY_JOIN again after it
 
 from __future__ import annotations
 
+import json
 import random
+import secrets
 import time
 
 from host_program import restarts, state
 from host_program.cluster import peers, store
-from host_program.consul import account
+from host_program.consul import access, account, api
 from host_program.consul.config import effective
-from host_program.consul.config.agent_config import PACKAGED_UNIT
 from host_program.consul.config.effective import Effective
-from host_program.consul.outage import cache, lookout, rejoin, servers
+from host_program.consul.config.unit import PACKAGED_UNIT
+from host_program.consul.outage import cache, lookout, servers
 from host_program.consul.rendering import autojoin
 from host_program.consul.restarting import restart_checks
 from host_program.settings import APPLY, Host, load_host, membership
 from host_program.system import changes, process, systemd
+from host_program.system.files import write_private
 from host_program.system.output import Failure, say, warn
+from host_program.system.process import timeout_factor
 
 PAUSE = 2.0
 # Once a leader is reachable, the agent is asked this often until it has a server, because its cache is stale till then.
@@ -49,6 +53,12 @@ ATTEMPTED = "attempted\n"
 # so that a leader that is recognised later still gets its own.
 UNKNOWN_SECONDS = 60.0
 GUESSED = "guessed\n"
+JOIN_ENDPOINT = "agent/join"
+RECOVERY_KEY = "acl.tokens.agent_recovery"
+# An agent that needs longer still has a server, and waits for that connection.
+JOIN_SECONDS = 1.0
+# Nothing reports the end of a reload, so the request is repeated until the agent knows the token.
+RELOAD_POLLS, RELOAD_POLL_SECONDS = 30, 0.1
 
 
 def run(host: Host) -> None:
@@ -158,7 +168,7 @@ def _pause_after_probe(seconds: float) -> float:
 def _join(host: Host, config: Effective, addresses: list[str]) -> None:
     """Let the agent join one of these servers, unless it has found one meanwhile."""
     address = random.choice(addresses)  # noqa: S311 - it spreads a fleet's joins
-    if lookout.leader(host) is None and rejoin.join(host, config, address):
+    if lookout.leader(host) is None and join_server(host, config, address):
         say(f"consul reached no server, and has joined {address} again")
 
 
@@ -206,3 +216,45 @@ def _cut_stop_short(name: str) -> None:
 
 def _note(host: Host, text: str) -> None:
     changes.execute(changes.write(host, "consul", state.CONSUL_OUTAGE, text.encode()))
+
+
+def join_server(host: Host, config: Effective, address: str) -> bool:
+    """Ask the agent to join the server at an address, and return whether it has.
+
+    By itself it tries one lost member every 30 to 40 s. With ACLs the request needs a token which the agent verifies
+    without a server, so it gets a random `agent_recovery` token for that:
+    https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file/acl
+    """
+    if f"/v1/{JOIN_ENDPOINT}/".startswith(tuple(config.config.texts(access.LIST))):
+        return False
+    their_token = config.theirs.text(RECOVERY_KEY)
+    answer = _request_join(host, address, their_token)
+    if their_token or not answer.is_refused:
+        return answer.is_ok
+    try:
+        return _join_with_new_token(host, config, address)
+    except OSError as error:
+        warn(f"{state.RECOVERY_TOKEN} cannot be written: {error.strerror}")
+        return False
+    finally:
+        # The agent keeps the token until its next reload, but no other program has it.
+        state.RECOVERY_TOKEN.remove(host)
+
+
+def _join_with_new_token(host: Host, config: Effective, address: str) -> bool:
+    token = secrets.token_hex()
+    content = json.dumps({"acl": {"tokens": {"agent_recovery": token}}}).encode()
+    group = account.reading_group(config.theirs.unit.file)
+    write_private(host.path(state.RECOVERY_TOKEN), content, group=group, folder=host.path(state.RUN))
+    cache.reload(host)
+    for _ in range(RELOAD_POLLS):
+        time.sleep(RELOAD_POLL_SECONDS)
+        answer = _request_join(host, address, token)
+        if not answer.is_refused:
+            return answer.is_ok
+    return False
+
+
+def _request_join(host: Host, address: str, token: str) -> api.Answer:
+    seconds = JOIN_SECONDS * timeout_factor()
+    return api.ask(host, f"{JOIN_ENDPOINT}/{address}", method="PUT", token=token, seconds=seconds)

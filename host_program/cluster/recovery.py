@@ -11,11 +11,11 @@ import shutil
 from collections.abc import Callable
 from urllib.parse import quote
 
-from host_program.cluster import activate, local, peers, preconditions, snapshot
+from host_program.cluster import activate, peers, preconditions, snapshot, store
 from host_program.consul import quorum
-from host_program.consul.client import Client
+from host_program.consul.api import Client
 from host_program.consul.config import effective
-from host_program.consul.outage import other_servers
+from host_program.consul.outage import servers
 from host_program.settings import Host
 from host_program.system.files import write_private
 from host_program.system.output import PROGRAM, Failure, say, shorten
@@ -44,14 +44,14 @@ def recover(host: Host, confirm: Callable[[str], None]) -> None:
     for member in agent.read("agent/members").value or ():
         if quorum.raft_address(member) in lost:
             agent.send("PUT", f"agent/force-leave/{quote(member['Name'], safe='')}")
-    local.consul(host, "stop")
+    activate.control_consul(host, "stop")
     try:
         say(f"Raft's data is copied to {_copy(host, directory)}; remove that when the cluster works.")
         voters = [{"id": itself.text("Config", "NodeID"), "address": own, "non_voter": False}]
         path = host.path(f"{directory}/raft/peers.json")
         write_private(path, json.dumps(voters).encode(), group=-1, mode=0o644, is_synced=True)
     finally:
-        local.consul(host, "start")
+        activate.control_consul(host, "start")
     if not wait_until(lambda: snapshot.has_leader(host), LEADER_SECONDS):
         raise Failure(f"this server has not become the leader; see journalctl -u {host.built_in.consul_unit}")
     if host.member and peers.refresh(host):
@@ -65,7 +65,7 @@ def recover(host: Host, confirm: Callable[[str], None]) -> None:
 
 def _require_no_leader_elsewhere(host: Host) -> None:
     """Raise Failure if the cluster works without this host. This needs no token, which such a host may not verify."""
-    if leading := other_servers.find_leading(host, effective.read(host)):
+    if leading := servers.find_leading(host, effective.read(host)):
         raise Failure(
             f"the server {leading[0]} has a leader, so there is nothing to recover; if this host has none,"
             f" {PROGRAM} check reports why"
@@ -92,7 +92,7 @@ def _lost_servers(agent: Client, own: str) -> list[str]:
 
 
 def _copy(host: Host, directory: str) -> str:
-    copy = local.new_directory(host, f"{directory}/before-recover")
+    copy = store.new_directory(host, f"{directory}/before-recover")
     try:
         shutil.copytree(host.path(f"{directory}/raft"), host.path(f"{copy}/raft"), symlinks=True)
     except OSError as error:

@@ -12,7 +12,7 @@ from host_program.cluster.join_token import JoinToken
 from host_program.consul import api
 from host_program.consul.config import effective
 from host_program.consul.rendering import member
-from host_program.consul.stored import data, keyring, registrations
+from host_program.consul.stored import data
 from host_program.settings import UNSET, Host, membership
 from host_program.system.files import read_text
 from host_program.system.output import PROGRAM, Failure, say, shorten
@@ -54,7 +54,7 @@ def _own(host: Host, name: str) -> str:
 
 
 def _sends_with(host: Host, key: str) -> bool:
-    return keyring.read_keyring(host, effective.read(host))[:1] == [key]
+    return data.read_keyring(host, effective.read(host))[:1] == [key]
 
 
 def _former(host: Host) -> dict[str, str]:
@@ -79,12 +79,12 @@ def _activate(host: Host) -> None:
     if os.path.exists(marker):
         place = data.directory(host, effective.read(host))
         replacements = {secret: _own(host, name) for secret, name in _former(host).items()}
-        registrations.replace_tokens(host, place, replacements)
+        data.replace_tokens(host, place, replacements)
         activate.reload_consul(host, has_key=_sends_with(host, _own(host, membership.GOSSIP_KEY)))
         activate.apply(host)
         _wait_for(lambda: _in_use(host) == member.CHANGING)
         # Until that reload, programs have registered with the former default token.
-        if paths := registrations.replace_tokens(host, place, replacements):
+        if paths := data.replace_tokens(host, place, replacements):
             raise Failure(
                 f"the token in {shorten(' '.join(paths))} cannot be replaced, so a dead service would stay in DNS;"
                 " deregister that service or check, or remove the file; then repeat this command, and register it again"

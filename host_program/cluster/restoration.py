@@ -12,13 +12,11 @@ from host_program.cluster import (
     archive,
     backups,
     invitations,
-    local,
     manage,
     new_server,
     peers,
     pki,
     preconditions,
-    rotation_record,
     snapshot,
     store,
 )
@@ -27,7 +25,7 @@ from host_program.consul import access, api, quorum, releases
 from host_program.consul.admin import subcommands
 from host_program.consul.api import ALIVE
 from host_program.consul.config import effective
-from host_program.consul.credentials import MANAGEMENT
+from host_program.consul.secret_files import MANAGEMENT
 from host_program.settings import SET, Host, membership
 from host_program.settings.membership import Member
 from host_program.system.certificates import read_public_key
@@ -45,7 +43,7 @@ def restore(host: Host, backup: Backup, confirm: Callable[[str], None]) -> None:
     """Do what this host needs; after a kill it can be repeated."""
     preconditions.require_running(host)
     saved = backup.manifest
-    if local.is_forming(host):
+    if store.is_forming(host):
         _require_same(host, backup)
         _rebuild(host, backup)
     elif host.member or preconditions.other_data(host, effective.read(host)):
@@ -59,7 +57,7 @@ def restore(host: Host, backup: Backup, confirm: Callable[[str], None]) -> None:
                 f" shows there; if none has, first run {PROGRAM} recover, or to start again from the backup alone:"
                 f" {PROGRAM} leave"
             )
-        if host.member and rotation_record.read(host):
+        if host.member and acl.read_rotation(host):
             raise Failure(f"a rotation is under way, and {UNCHANGED}; first run: {PROGRAM} rotate --finish")
         confirm(f"This replaces all keys, services and ACLs by those that {saved.node} saved at {saved.created}.")
         _load(host, backup)
@@ -131,12 +129,12 @@ def _install_settings(host: Host, backup: Backup) -> Host:
         raise Failure(f"{backup.path} has no management token, and {UNCHANGED}; set CONSUL_HTTP_TOKEN to the cluster's")
     values.update(dict.fromkeys(host.built_in.secrets, ""), ROLE="server", BOOTSTRAP_EXPECT="1", RETRY_JOIN="")
     host = new_server.limit_applications(host, backup)
-    os.makedirs(host.path(local.RESTORED), exist_ok=True)
+    os.makedirs(host.path(store.RESTORED), exist_ok=True)
     for key, content in secrets.items():
-        values[key] = f"{local.RESTORED}/{key.lower().removesuffix('_file')}"
+        values[key] = f"{store.RESTORED}/{key.lower().removesuffix('_file')}"
         write_private(host.path(values[key]), content, group=-1, mode=0o600, is_synced=True)
-    write_private(host.path(local.RESTORING), b"", group=-1, mode=0o600, is_synced=True)
-    return local.set_keys(host, {key: value for key, value in values.items() if value != host.values[key]})
+    write_private(host.path(store.RESTORING), b"", group=-1, mode=0o600, is_synced=True)
+    return store.set_keys(host, {key: value for key, value in values.items() if value != host.values[key]})
 
 
 def _value(host: Host, backup: Backup, key: str, value: str) -> str:
@@ -154,14 +152,14 @@ def _rebuild(host: Host, backup: Backup) -> None:
         _create_token(host)
     _load(host, backup)
     clients = backup.manifest.clients.values()
-    local.consul(host, "stop")
+    activate.control_consul(host, "stop")
     if host.member:
         store.replace(host, membership.SERVERS, peers.as_text(clients))
         host = store.end_forming(host)
     else:
         joined = _value(host, backup, "RETRY_JOIN", ",".join(clients))
-        host = local.set_keys(host, {"BOOTSTRAP_EXPECT": "", "RETRY_JOIN": joined})
-        os.unlink(host.path(local.RESTORING))
+        host = store.set_keys(host, {"BOOTSTRAP_EXPECT": "", "RETRY_JOIN": joined})
+        os.unlink(host.path(store.RESTORING))
     activate.start_consul(host)
     _wait_for_leader(host)
     if host.member:
@@ -237,7 +235,7 @@ def _keep_secrets(host: Host, backup: Backup) -> None:
         invitations.retire(host)
         say("The backup has an earlier gossip key and earlier tokens. The present ones stay in use.")
     acl.retire_others(host)
-    rotation_record.remove(host)
+    acl.remove_rotation(host)
 
 
 def _report(host: Host, backup: Backup) -> None:

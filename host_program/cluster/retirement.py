@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
 from host_program import settings, state
-from host_program.cluster import activate, local, preconditions, snapshot
+from host_program.cluster import activate, preconditions, snapshot, store
 from host_program.consul import admin_agent, api
 from host_program.consul.admin import command, leave
 from host_program.consul.config import effective
@@ -47,7 +47,7 @@ def forgetting_member(host: Host, name: str) -> Iterator[None]:
         # Only the running agent knows the servers.
         document = admin_agent.configuration(host, effective.read(host), directory, admin_agent.server_addresses(host))
         yield
-        local.consul(host, "stop")
+        activate.control_consul(host, "stop")
         try:
             with admin_agent.started(host, directory, {**document, "node_name": name}) as process:
                 admin_agent.wait_for_cluster(host, f"{directory}/http.sock", process, f"{directory}/log")
@@ -75,27 +75,27 @@ def retire(host: Host, confirm: Callable[[str], None]) -> None:
     for key in JOINING:
         if config.theirs.given.get(key):
             raise Failure(f"{config.theirs.source(key)}: {key} would bring this host back; remove it first")
-    secrets = [path for path in (membership.DIRECTORY, local.RESTORED) if os.path.isdir(host.path(path))]
+    secrets = [path for path in (membership.DIRECTORY, store.RESTORED) if os.path.isdir(host.path(path))]
     if not secrets and not preconditions.other_data(host, config) and IDLE.items() <= host.values.items():
         _apply(host)
         say("This host is in no cluster.")
         return
     directory = preconditions.data_directory(host, config)
     _leave(host, confirm, has_raft=os.path.isdir(host.path(f"{directory}/raft")))
-    local.consul(host, "stop")
+    activate.control_consul(host, "stop")
     for unit in UNITS:
         run("systemctl", "stop", unit, seconds=30)
     run("systemctl", "reset-failed", f"{PROGRAM}-backup.service", seconds=30)
 
-    aside = local.new_directory(host, f"{os.path.dirname(membership.DIRECTORY)}/left")
+    aside = store.new_directory(host, f"{os.path.dirname(membership.DIRECTORY)}/left")
     write_private(host.path(f"{aside}/settings"), settings.read_file(host), group=-1, mode=0o600, is_synced=True)
     if changes := idle_keys(host):
-        local.set_keys(host, changes)
+        store.set_keys(host, changes)
         say(f"Reset in {FILE}: {' '.join(changes)}")
     data = [f"{directory}/{name}" for name in DATA if os.path.lexists(host.path(f"{directory}/{name}"))]
     if directory and data:
         # It stays on its file system, so that no space is needed.
-        say(f"Consul's data is moved to {_move(host, data, local.new_directory(host, f'{directory}/left'))}.")
+        say(f"Consul's data is moved to {_move(host, data, store.new_directory(host, f'{directory}/left'))}.")
     say(f"The former settings{' and the secrets' if secrets else ''} are in {_move(host, secrets, aside)}.")
     _apply(settings.load_host(host.root))
     say("This host is in no cluster, and can init or join again.")

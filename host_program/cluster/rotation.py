@@ -6,19 +6,20 @@ Disposable members are replaced instead, and count only while they run.
 
 from __future__ import annotations
 
+import time
 import uuid
 from collections.abc import Collection, Iterable
-from typing import NamedTuple
+from typing import Any, NamedTuple
 from urllib.parse import quote
 
-from host_program.cluster import acl, fetch, gossip, invitations, manage, pki, renewal, rotation_record
-from host_program.cluster.rotation_record import Rotation
+from host_program.cluster import acl, fetch, invitations, manage, pki, renewal
+from host_program.cluster.acl import Rotation
 from host_program.consul import admin_agent, disposable, quorum
-from host_program.consul.api import ALIVE
+from host_program.consul.api import ALIVE, KEYRING_SECONDS
 from host_program.consul.rendering import member
 from host_program.settings import Host, membership
 from host_program.system.output import PROGRAM, Failure, say, shorten
-from host_program.system.process import wait_until
+from host_program.system.process import timeout_factor, wait_until
 
 # Gossip takes about ten seconds to notice that a member is gone.
 NOTICE_SECONDS = 30
@@ -26,6 +27,10 @@ UNCHANGED = "nothing is changed"
 CUT_OFF = "switch that host off, or cut it off the network"
 GIVE = f"{PROGRAM} token | ssh root@HOST {PROGRAM} join -"
 REPLACE = f"store a new join token ({PROGRAM} token --ttl never) where new hosts read it, then replace these hosts"
+# A member that is busy answers some seconds too late, and Consul then counts it as missing.
+TRIES = 4
+# One that has just died counts as missing until gossip notices, which takes longer in a large cluster.
+MISSING, MISSING_SECONDS = "nodes reported success", 90
 
 
 class Node(NamedTuple):
@@ -40,7 +45,7 @@ class Node(NamedTuple):
 
 def begin(host: Host, expel: Collection[str], *, is_forced: bool) -> None:
     """Make the cluster accept new secrets, and use them on this server."""
-    rotation = rotation_record.read(host)
+    rotation = acl.read_rotation(host)
     new_names = _require_cut_off(host, expel, rotation.expelled if rotation else ())
     _require_no_stranger(host)
     if rotation is None or new_names or not rotation.is_open:
@@ -53,15 +58,15 @@ def begin(host: Host, expel: Collection[str], *, is_forced: bool) -> None:
                 say(f"Join tokens that no longer work: {count}. Print new ones for hosts that join by themselves.")
             former = [*(rotation.former if rotation else ()), *acl.own_accessors(host)]
             is_first, rotation = rotation is None, Rotation(_new_files(host), former, expelled, absent)
-            rotation_record.write(host, rotation, is_first=is_first)
+            acl.write_rotation(host, rotation, is_first=is_first)
         rotation = rotation._replace(absent=absent)
     for node in _members(host) if rotation.expelled else ():
         if node.name in rotation.expelled:
             manage.call(host, "PUT", f"agent/force-leave/{quote(node.name, safe='')}?prune")
             manage.call(host, "PUT", "catalog/deregister", {"Node": node.name})
     acl.create_tokens(host, rotation.files)
-    gossip.use(host, rotation.files[membership.GOSSIP_KEY].strip())
-    rotation_record.write(host, rotation._replace(is_open=True))
+    _use_key(host, rotation.files[membership.GOSSIP_KEY].strip())
+    acl.write_rotation(host, rotation._replace(is_open=True))
     renewal.take(host, rotation.files)
     say("The cluster accepts the old and the new secrets.")
     if waiting := _waiting(host, rotation):
@@ -71,7 +76,7 @@ def begin(host: Host, expel: Collection[str], *, is_forced: bool) -> None:
 
 def finish(host: Host, *, is_forced: bool) -> None:
     """Retire the old secrets, once every member has the new ones."""
-    rotation = rotation_record.read(host)
+    rotation = acl.read_rotation(host)
     if rotation is None:
         say("No rotation is under way.")
         return
@@ -79,7 +84,8 @@ def finish(host: Host, *, is_forced: bool) -> None:
         raise Failure(f"the rotation was interrupted, and {UNCHANGED}; run again: {PROGRAM} rotate")
     renewal.take(host, rotation.files)
     if any(each.is_disposable for each in _waiting(host, rotation)):
-        gossip.await_failures(host)
+        # Every member that is listed as alive has to answer, so that none is listed which has just died.
+        count_receivers(host)
     waiting = _waiting(host, rotation)
     if waiting and not is_forced:
         say(*_how_to_give(waiting))
@@ -92,9 +98,9 @@ def finish(host: Host, *, is_forced: bool) -> None:
             f"the old secrets stay valid, because these members need them: {_names(waiting)}; if one is gone for good:"
             f" {PROGRAM} consul force-leave -prune NODE; to shut them out until they get a token, add --force"
         )
-    gossip.keep_only(host, rotation.files[membership.GOSSIP_KEY].strip())
+    _keep_only_key(host, rotation.files[membership.GOSSIP_KEY].strip())
     acl.retire_others(host, rotation.former, kept=invitations.DESCRIPTIONS)
-    rotation_record.remove(host)
+    acl.remove_rotation(host)
     say("The old gossip key and tokens are retired.")
     # They were issued during the rotation, and have all rights.
     for each in invitations.valid(host):
@@ -176,7 +182,7 @@ def _require_no_stranger(host: Host) -> None:
     """Raise Failure if an agent that is not listed as alive would receive the new gossip key."""
 
     def are_all_listed() -> bool:
-        count = gossip.receivers(host)
+        count = count_receivers(host)
         return count <= sum(each["Status"] == ALIVE for each in manage.call(host, "GET", "agent/members"))
 
     if not are_all_listed():
@@ -204,3 +210,31 @@ def _how_to_give(nodes: list[Node]) -> list[str]:
     if names := _names(each for each in nodes if each.is_disposable):
         lines += [f"These disposable hosts have the old secrets: {names}", f"  {REPLACE}"]
     return lines
+
+
+def _use_key(host: Host, key: str) -> None:
+    """Let all members accept a key, and then send with it. The key reaches every agent that takes part in gossip."""
+    _call_keyring(host, "POST", {"Key": key})
+    _call_keyring(host, "PUT", {"Key": key})
+
+
+def _keep_only_key(host: Host, key: str) -> None:
+    """Let all members refuse every other key."""
+    for other in {each for pool in _call_keyring(host, "GET") for each in pool["Keys"]} - {key}:
+        _call_keyring(host, "DELETE", {"Key": other})
+
+
+def count_receivers(host: Host) -> int:
+    """Return how many agents take part in gossip; force-leave only removes one from the list of members."""
+    return sum(pool["NumNodes"] for pool in _call_keyring(host, "GET", query="?local-only=true") if not pool["WAN"])
+
+
+def _call_keyring(host: Host, method: str, document: object = None, *, query: str = "") -> Any:
+    end, tries = time.monotonic() + MISSING_SECONDS * timeout_factor(), 0
+    while True:
+        try:
+            return manage.call(host, method, f"operator/keyring{query}", document, seconds=KEYRING_SECONDS)
+        except Failure as failure:  # noqa: PERF203 - a retry
+            tries += 1
+            if tries >= TRIES and not (MISSING in str(failure) and time.monotonic() < end):
+                raise

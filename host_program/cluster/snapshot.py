@@ -13,7 +13,7 @@ from typing import IO
 from host_program.cluster import manage
 from host_program.consul import access, account, admin_agent, api, discovery
 from host_program.consul.admin import subcommands
-from host_program.consul.client import Client
+from host_program.consul.api import Client
 from host_program.consul.config import effective
 from host_program.settings import SET, Host
 from host_program.system import http

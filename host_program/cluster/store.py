@@ -1,4 +1,4 @@
-"""Create a host's membership all at once, and read and replace its files (settings/membership.py)."""
+"""Store what makes this host a member: the files of settings/membership.py, or keys of the settings file."""
 
 from __future__ import annotations
 
@@ -7,19 +7,25 @@ import fcntl
 import os
 import shutil
 import threading
+import time
 from collections.abc import Iterator, Mapping
 
-from host_program import state
-from host_program.settings import Host, load_host, membership
+from host_program import settings, state
+from host_program.settings import FILE, Host, load_host, membership
+from host_program.settings.edit import edit
 from host_program.settings.membership import DIRECTORY
 from host_program.system.chroot import is_chroot
-from host_program.system.files import read_bytes, sync, write_private
+from host_program.system.files import locked, read_bytes, replace_file, sync, write_private
 from host_program.system.output import Failure, warn
 
 STAGED = f"{DIRECTORY}.new"
 # The timers hold the lock briefly, which is not worth a message.
 _QUIET_SECONDS = 10
 _WAITS = "waits for another command, such as join or backup, to end"
+# Where `restore` puts the secrets of a manually configured cluster.
+RESTORED = "/etc/consul-docker-host/restored"
+# Marker: that cluster does not have its data yet.
+RESTORING = f"{RESTORED}/forming"
 
 
 def require_root(host: Host, command: str) -> None:
@@ -94,3 +100,26 @@ def end_forming(host: Host) -> Host:
 def _write(path: str, text: str) -> bool:
     mode = 0o644 if os.path.basename(path) in membership.PUBLIC else 0o600
     return write_private(path, text.encode(), group=-1, mode=mode, is_synced=True)
+
+
+def is_forming(host: Host) -> bool:
+    """Return whether `init` or `restore` has made this host a server, and has not completed the cluster."""
+    if host.member:
+        return host.member.is_forming
+    return host.values["BOOTSTRAP_EXPECT"] == "1" and os.path.exists(host.path(RESTORING))
+
+
+def set_keys(host: Host, changes: Mapping[str, str | None]) -> Host:
+    """Change keys in the settings file (None removes one), and return the host with them."""
+    if changes:
+        with locked(host.path(state.SETTINGS_LOCK)):
+            replace_file(host.path(FILE), edit(settings.read_file(host), changes), name=FILE)
+    return settings.load_host(host.root)
+
+
+def new_directory(host: Host, prefix: str) -> str:
+    """Create a directory that only root can enter, named by a prefix and the time, and return its path."""
+    path = f"{prefix}-{time.strftime('%Y%m%dT%H%M%SZ', time.gmtime())}"
+    os.makedirs(os.path.dirname(host.path(path)), exist_ok=True)
+    os.mkdir(host.path(path), 0o700)
+    return path

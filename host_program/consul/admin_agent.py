@@ -20,9 +20,10 @@ from host_program import state
 from host_program.consul import account, api, discovery, disposable, quorum, releases, version
 from host_program.consul.api import ALIVE
 from host_program.consul.config import effective
-from host_program.consul.config.agent_config import EVERYWHERE, PACKAGED_UNIT, put
+from host_program.consul.config.agent_config import EVERYWHERE, put
 from host_program.consul.config.effective import Effective
-from host_program.consul.stored import keyring
+from host_program.consul.config.unit import PACKAGED_UNIT
+from host_program.consul.stored import data
 from host_program.settings import FILE, Host
 from host_program.system import docker, sockets
 from host_program.system.files import read_text, write_private
@@ -289,7 +290,7 @@ def gossip_addresses(host: Host, effective_config: Effective) -> tuple[str, str]
 
 def gossip_key(host: Host, effective_config: Effective) -> str:
     """Return the key that the agent sends with: the first of its keyring, which overrides the configured one."""
-    return next(iter(keyring.read_keyring(host, effective_config)), effective_config.config.text("encrypt"))
+    return next(iter(data.read_keyring(host, effective_config)), effective_config.config.text("encrypt"))
 
 
 def free_port(address: str) -> int:

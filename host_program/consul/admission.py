@@ -14,7 +14,7 @@ from typing import Any
 from host_program import state
 from host_program.consul.config.agent_config import AgentConfig
 from host_program.consul.config.effective import Effective
-from host_program.consul.stored import data, keyring
+from host_program.consul.stored import data
 from host_program.settings import Host
 
 KEY = "OPEN_GOSSIP"
@@ -56,7 +56,7 @@ def _is_closable(host: Host, theirs: AgentConfig) -> bool:
     if host.values[KEY] == "yes" or state.EXISTING_CONSUL.exists(host) or state.OTHER_AGENT.exists(host):
         return False
     has_key = host.values["GOSSIP_KEY_FILE"] or theirs.get("encrypt")
-    return not (has_key or keyring.read_keyring(host, Effective(theirs, theirs, has_ours=False)))
+    return not (has_key or data.read_keyring(host, Effective(theirs, theirs, has_ours=False)))
 
 
 def document(present: bytes) -> dict[str, Any]:

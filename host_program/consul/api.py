@@ -1,4 +1,4 @@
-"""Ask the HTTP API of the local Consul agent, with the agent's own token.
+"""Ask the HTTP API of the local Consul agent, with the agent's own token, or as a Client with another one.
 
 The token is sent only in a header, so no list of processes shows it. A request goes to our address. If the API is not
 there, the endpoints of discovery.py are tried, and the process keeps the one that answers.
@@ -33,6 +33,10 @@ UNREADABLE = 599
 _found: dict[str, Address] = {}
 # The last unusable answer, by the root of the host. `check` reports it, whichever of its probes has asked.
 unusable: dict[str, Answer] = {}
+CLIENT_SECONDS = 15.0
+# For the keyring, the agent answers only after every member has answered.
+KEYRING_SECONDS = 60.0
+TRANSFER_LEADER = "operator/raft/transfer-leader"
 
 
 class Secret(bytes):
@@ -230,3 +234,48 @@ def locate(
 def answers_privately(host: Host) -> bool:
     """Return whether the running agent is found only with TLS, or at a Unix socket."""
     return ask(host, "agent/self").status != 0 and isinstance(_found.get(host.root), (Secure, str))
+
+
+class Client(NamedTuple):
+    """An agent's API, by default wherever this host's is, and the caller's token, by default the agent's own."""
+
+    host: Host
+    place: Address | None = None
+    token: str | None = None
+    seconds: float = CLIENT_SECONDS
+
+    def ask(self, path: str) -> Answer:
+        """Return the answer to a GET, whatever it is."""
+        return ask(self.host, path, token=self.token, at=self.place, seconds=self.seconds)
+
+    def read(self, path: str) -> Answer:
+        """Return a quick answer to the caller's token, or to the agent's own if that one is refused or missing."""
+        answer = ask(self.host, path, token=self.token or None, at=self.place)
+        return ask(self.host, path, at=self.place) if answer.is_refused and self.token else answer
+
+    def items(self, path: str) -> list[Any]:
+        """Return the list at a path; raise Failure if the query fails."""
+        value = require(self.read(path), is_ok=True).value
+        return value if isinstance(value, list) else []
+
+    def request(self, method: str, path: str, content: bytes = b"") -> tuple[int, bytes]:
+        """Send a request, and return the status and the body."""
+        options: dict[str, Any] = {"token": self.token, "at": self.place, "seconds": self.seconds}
+        return fetch(self.host, path, method=method, content=content, **options)
+
+    def send(self, method: str, path: str, content: bytes = b"") -> tuple[int, str]:
+        """Send a change, and return the status and the beginning of the body."""
+        status, body = self.request(method, path, content)
+        return status, shorten(body.decode(errors="replace"))
+
+    def call(self, method: str, path: str, document: object = None) -> Any:
+        """Send a document, and return the answer's JSON; a refusal raises Failure with Consul's reason."""
+        status, body = self.request(method, path, Secret(b"" if document is None else json.dumps(document).encode()))
+        if status != OK:
+            reason = shorten(body.decode(errors="replace")) if status else "it does not answer"
+            raise Failure(f"Consul has not accepted {method} /v1/{path}: {reason}; see {PROGRAM} check")
+        return json.loads(body or b"null")
+
+    def transfer_leader(self) -> None:
+        """Let another server lead; where that fails, the others elect one when this one stops."""
+        self.request("POST", TRANSFER_LEADER)

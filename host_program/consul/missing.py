@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from host_program import state
-from host_program.consul.config.agent_config import PACKAGED_UNIT
+from host_program.consul.config.unit import PACKAGED_UNIT
 from host_program.settings import APPLY, Host
 from host_program.system import process_table, unit_files
 from host_program.system.process import have

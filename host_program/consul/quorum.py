@@ -8,8 +8,7 @@ from typing import Any
 from urllib.parse import quote
 
 from host_program.consul import api
-from host_program.consul.api import ALIVE
-from host_program.consul.client import Client
+from host_program.consul.api import ALIVE, Client
 from host_program.settings import Host
 from host_program.system.http import with_port
 from host_program.system.output import PROGRAM, Failure, shorten

@@ -8,16 +8,19 @@ DebugConfig and Stats are not documented. A field of an unknown form is removed,
 
 from __future__ import annotations
 
+import glob
 import json
+import os
 import re
+from collections.abc import Iterable
 from typing import Any
 
 from host_program import restarts, state
-from host_program.consul import edits
-from host_program.consul.config import effective
+from host_program.consul.config import agent_config, effective
 from host_program.consul.config.agent_config import AgentConfig
 from host_program.settings import Host
 from host_program.system.changes import execute, optional, write
+from host_program.system.process import run
 
 # The keys that need a restart, and their fields in DebugConfig.
 AT_START = {
@@ -94,6 +97,11 @@ OF_SERVER: dict[str, type | str] = {
     "Stats.raft.latest_configuration": r"\[(\{Suffrage:(Voter|Nonvoter|Staging) .*)?\]",
     "Stats.raft.state": "Leader|Follower|Candidate|Shutdown",
 }
+# The journal is not read for an edit that comes later than this after the record of a start.
+START_SECONDS = 120
+# Each pattern has a time: that at which the journal received the line, and that which the agent wrote into it.
+FIRST_OUTPUT = re.compile(r"^ *(\d+\.\d+) [^:\n]*: ==> Starting Consul agent", re.MULTILINE)
+LOG_LINE = re.compile(r": (\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}(?:Z|[+-]\d{4})) \[")
 
 
 def recorded_form(config: AgentConfig) -> bytes:
@@ -116,7 +124,7 @@ def amend_records(host: Host) -> None:
     # The files are read before their times, so that an edit at this moment is not recorded.
     checksum = restarts.fingerprint(host, restarts.consul(host))
     found = effective.read(host)
-    if not found.config.faults and edits.were_read_at_start(host, found.theirs):
+    if not found.config.faults and were_read_at_start(host, found.theirs):
         record(host, found.config)
         execute(optional(write(host, "consul", state.CONSUL_STARTED, checksum.encode(), mode=0o600)))
 
@@ -199,3 +207,44 @@ def _put(itself: dict[str, Any], field: str, value: Any) -> None:
     if isinstance(parent, dict):
         parent.pop(name, None)
         parent.update({} if value is None else {name: value})
+
+
+def config_files(host: Host, places: Iterable[str]) -> list[str]:
+    """Return these files and directories, and Consul's files in them; a removal shows in its directory's time."""
+    patterns = (glob.escape(host.path(place)) + name for place in places for name in ("", "/*.json", "/*.hcl"))
+    return [path for pattern in patterns for path in glob.glob(pattern)]
+
+
+def changed_at(path: str) -> float:
+    """Return the inode's change time, which nobody can set back; 0 if the file is missing."""
+    try:
+        return os.stat(path).st_ctime
+    except OSError:
+        return 0
+
+
+def were_read_at_start(host: Host, theirs: AgentConfig) -> bool:
+    """Return whether the last edit came after the record of the start, and before the agent read its files.
+
+    A start is recorded before the agent runs, and on a busy host the agent reads its files seconds later. Its first
+    output follows that reading: run() in https://github.com/hashicorp/consul/blob/main/command/agent/agent.go
+    """
+    recorded = changed_at(host.path(state.CONSUL_STARTED))
+    edited = max(map(changed_at, config_files(host, agent_config.paths(theirs))), default=0)
+    return recorded <= edited < recorded + START_SECONDS and edited < _read_at(host, recorded)
+
+
+def _read_at(host: Host, recorded: float) -> float:
+    """Return when the agent read its files; 0 if it has not done so yet, or if the journal does not show it."""
+    from datetime import datetime  # noqa: PLC0415 - few starts meet an edit
+
+    period = (f"--since=@{recorded:.6f}", f"--until=@{recorded + START_SECONDS:.6f}")
+    log = run("journalctl", "-q", "-o", "short-unix", *period, f"_SYSTEMD_UNIT={host.built_in.consul_unit}").out
+    first = FIRST_OUTPUT.search(log)
+    if not first:
+        return 0
+    times = [float(first[1])]
+    # A busy journal receives its lines late.
+    if line := LOG_LINE.search(log, first.end()):
+        times.append(datetime.strptime(line[1], "%Y-%m-%dT%H:%M:%S.%f%z").timestamp())
+    return min(times)

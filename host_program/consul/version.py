@@ -7,7 +7,7 @@ import re
 
 from host_program import state
 from host_program.consul import releases
-from host_program.consul.config.agent_config import PACKAGED_UNIT
+from host_program.consul.config.unit import PACKAGED_UNIT
 from host_program.settings import Host
 from host_program.system.output import shorten
 from host_program.system.process import TIMED_OUT, path_of, run

@@ -7,7 +7,8 @@ from typing import Any, NamedTuple
 
 from host_program import state
 from host_program.consul import private_api
-from host_program.consul.config import agent_config, effective, endpoints
+from host_program.consul.config import effective, endpoints
+from host_program.consul.config.redact import without_secrets
 from host_program.consul.rendering import layers, upstream_fallback
 from host_program.health.checks.address import conflict
 from host_program.health.probes import names
@@ -151,7 +152,7 @@ def _added_consul(facts: Facts) -> Iterator[Item]:
 
 def _shown(key: str, value: Any) -> str:
     """Return a value for people, without secrets."""
-    return effective.shown_value(agent_config.without_secrets(key, value))
+    return effective.shown_value(without_secrets(key, value))
 
 
 def _flatten(documents: Iterable[dict[str, Any]], prefix: str = "") -> dict[str, Any]:

@@ -6,7 +6,7 @@ import os
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from host_program.consul import own_address
+from host_program.consul import advertise
 from host_program.settings import SET, Host
 
 
@@ -20,8 +20,8 @@ class Unfit(NamedTuple):
 def find(host: Host) -> Iterator[Unfit]:
     """Yield each such setting."""
     for address in host.values["DNS_LISTEN"].split():
-        if address != "all" and not own_address.can_listen(address):
-            own = own_address.describe_addresses(host, address)
+        if address != "all" and not advertise.can_listen(address):
+            own = advertise.describe_addresses(host, address)
             reason = f"{address} is not an address of this host, which has {own}"
             yield _describe(host, "DNS_LISTEN", reason, f"add that address; or: {SET} DNS_LISTEN=ADDRESSES")
     if path := host.values["METRICS_FILE"]:

@@ -11,6 +11,7 @@ import pytest
 
 from consul_docker_host.testbed.speed import scaled
 from host_program.consul.config import agent_config
+from host_program.consul.config.redact import without_secrets
 from host_program.health.checks import reasons
 from host_program.health.probes import journal, ports
 from host_program.settings import load_host
@@ -323,8 +324,8 @@ def test_a_pipe_that_takes_a_files_place_meanwhile_ends_nothing(
 
 def test_a_long_word_in_a_file_holds_nobody_up() -> None:
     begin = time.monotonic()
-    agent_config.without_secrets("retry_join", "key" * 500_000)
+    without_secrets("retry_join", "key" * 500_000)
     assert time.monotonic() - begin < scaled(2)
-    assert agent_config.without_secrets("x", "provider=os password=a tag_key=b my_token=c") == (
+    assert without_secrets("x", "provider=os password=a tag_key=b my_token=c") == (
         "provider=os password=(hidden) tag_key=b my_token=(hidden)"
     )

@@ -19,7 +19,7 @@ from consul_docker_host.settings.load import load_settings
 from host_program import restarts, state
 from host_program.applications import compose, env_file, left_data, memory
 from host_program.applications.project import Application
-from host_program.cluster import acl, archive, join_token, manage, rotation_record, snapshot, store
+from host_program.cluster import acl, archive, join_token, manage, snapshot, store
 from host_program.consul.rendering import storage
 from host_program.consul.stored import identity
 from host_program.settings import load_host, membership
@@ -291,7 +291,7 @@ def test_a_server_keeps_its_membership_and_its_identity(sample, host):
 @opens("5f246b5f/rotation.json")
 def test_a_rotation_can_be_continued(sample, monkeypatch):
     monkeypatch.setattr(manage, "call", lambda *_: json.loads(sample.read_text()))
-    rotation = rotation_record.read(None)
+    rotation = acl.read_rotation(None)
     assert (rotation.is_open, rotation.expelled, rotation.absent) == (True, [], [])
     assert set(rotation.files) == {*acl.MEMBER_FILES, membership.MANAGEMENT_TOKEN, membership.GOSSIP_KEY}
     assert rotation.files[membership.GOSSIP_KEY].strip() == "CFqVwHhpXVR9v0PBSJLPNPBgnZrLUFqtsnKf6yWdGPw="

@@ -10,9 +10,9 @@ from host_program.consul import access, account, admin_agent, api, discovery, pr
 from host_program.consul.admin import subcommands
 from host_program.consul.admin.leave import leave
 from host_program.consul.admin_agent import RootAgent, program, run_consul
-from host_program.consul.client import KEYRING_SECONDS, Client
+from host_program.consul.api import KEYRING_SECONDS, Client
 from host_program.consul.config import agent_config, effective
-from host_program.consul.credentials import MANAGEMENT
+from host_program.consul.secret_files import MANAGEMENT
 from host_program.settings import APPLY, FILE, Host
 from host_program.system import sockets
 from host_program.system.files import read_text

@@ -8,9 +8,8 @@ from typing import Any
 from urllib.parse import quote
 
 from host_program.consul import admin_agent, quorum
-from host_program.consul.admin import blocked_units, subcommands
-from host_program.consul.api import ALIVE, Answer
-from host_program.consul.client import Client
+from host_program.consul.admin import subcommands
+from host_program.consul.api import ALIVE, Answer, Client
 from host_program.settings import Host
 from host_program.system import systemd
 from host_program.system.http import OK, with_port
@@ -79,6 +78,6 @@ def _stop(host: Host) -> int:
 
 def _leaves_at_stop(host: Host, itself: Answer) -> bool:
     """Return whether the running agent leaves its cluster on the signal with which its unit stops it."""
-    if blocked_units.is_stopped_by_interrupt(host):
+    if subcommands.is_stopped_by_interrupt(host):
         return itself.pick("DebugConfig", "SkipLeaveOnInt") is False
     return itself.pick("DebugConfig", "LeaveOnTerm") is True

@@ -14,30 +14,15 @@ from typing import Any, NamedTuple
 from host_program import state
 from host_program.consul.config import flags
 from host_program.consul.config.hcl import HclError, read_document
-from host_program.consul.config.redact import is_secret, without_secrets
 from host_program.consul.config.unit import (
     DIRECTORY,
-    PACKAGED_UNIT,
     CommandLine,
     ConsulUnit,
-    command_line_of,
-    is_ours,
     read_unit,
 )
 from host_program.settings import Host
 from host_program.system.files import open_regular
 from host_program.system.output import shorten
-
-# What others use of the unit and of secrets is offered here as well.
-__all__ = [
-    "DIRECTORY",
-    "PACKAGED_UNIT",
-    "CommandLine",
-    "command_line_of",
-    "is_ours",
-    "is_secret",
-    "without_secrets",
-]
 
 # The layer below the administrator's files, and the one above them.
 BELOW, ABOVE = LAYERS = state.CONSUL_BELOW, state.CONSUL_ABOVE
@@ -187,12 +172,6 @@ class AgentConfig(NamedTuple):
     def source(self, key: str) -> str:
         """Return where a key is set; empty if it is not."""
         return self.values[key].source if key in self.values else ""
-
-
-def command_line(host: Host, *, with_ours: bool = False) -> CommandLine | None:
-    """Return the command line of Consul's unit; None if there is no unit, or the administrator masked it."""
-    unit = read_unit(host)
-    return unit.extended if with_ours else unit.command
 
 
 def read(host: Host) -> AgentConfig:

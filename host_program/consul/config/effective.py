@@ -12,7 +12,9 @@ from collections.abc import Mapping
 from typing import Any, NamedTuple
 
 from host_program.consul.config import agent_config
-from host_program.consul.config.agent_config import ABOVE, AgentConfig, CommandLine, Value
+from host_program.consul.config.agent_config import ABOVE, AgentConfig, Value
+from host_program.consul.config.redact import without_secrets
+from host_program.consul.config.unit import CommandLine, is_ours
 from host_program.settings import Host
 
 BUILT_IN = "built in"
@@ -90,7 +92,7 @@ def extend(host: Host, theirs: AgentConfig, planned: Mapping[str, bytes] | None 
     command = theirs.unit.extended
     full = agent_config.read_command(host, command, theirs.parsed, planned)
     values = {key: value._replace(sources=_sources(host, theirs, key, value)) for key, value in full.values.items()}
-    faults = tuple(fault for fault in full.faults if not agent_config.is_ours(fault.place))
+    faults = tuple(fault for fault in full.faults if not is_ours(fault.place))
     return Effective(theirs._replace(values=values, faults=faults), theirs, command is not None and reads_ours(command))
 
 
@@ -105,7 +107,7 @@ def _sources(host: Host, theirs: AgentConfig, key: str, value: Value) -> tuple[s
 
 def _translate(host: Host, theirs: AgentConfig, key: str, source: str) -> list[str]:
     """Return the origin of what stands in one of our files; another source is returned as it is."""
-    if not agent_config.is_ours(source.rpartition(":")[0]):
+    if not is_ours(source.rpartition(":")[0]):
         return [source]
     if not source.startswith(f"{ABOVE}/"):
         return [BUILT_IN]
@@ -128,7 +130,7 @@ def settings_key(key: str) -> str:
 
 def assignment(key: str, value: Value) -> str:
     """Return a value for people, with its key and its source, but without secrets."""
-    shown = shown_value(agent_config.without_secrets(key, value.value))
+    shown = shown_value(without_secrets(key, value.value))
     flag = re.match(r"(--?\S+) of (\S+)", value.source)
     return f"{flag[1]} {shown} in {flag[2]}" if flag else f"{key} = {shown} in {value.source}"
 

@@ -14,6 +14,7 @@ from collections.abc import Iterable
 from functools import partial
 from typing import IO, NamedTuple
 
+from host_program.consul import api
 from host_program.consul.advertise import join_addresses
 from host_program.consul.config.effective import Effective
 from host_program.consul.quorum import is_listening
@@ -22,6 +23,7 @@ from host_program.settings import Host, membership
 from host_program.system.http import tls_context, with_port
 from host_program.system.output import shorten
 from host_program.system.process import timeout_factor
+from host_program.system.sockets import is_local
 from host_program.system.threads import start_thread
 
 CONNECT_SECONDS = 2.0
@@ -91,16 +93,6 @@ def survey(host: Host, config: Effective, more: Iterable[str] = ()) -> Survey:
         [address for address, reply in replies.items() if reply.has_leader],
         {address: reply.unknown for address, reply in replies.items() if reply.unknown},
     )
-
-
-def with_leader(host: Host, config: Effective, more: Iterable[str] = ()) -> list[str]:
-    """Return the addresses of the servers that are known to have a leader now."""
-    return survey(host, config, more).leading
-
-
-def has_leader(access: Access, address: str) -> bool:
-    """Return whether a server is known to have a leader."""
-    return probe(access, address).has_leader
 
 
 def probe(access: Access, address: str) -> Reply:
@@ -204,3 +196,16 @@ def _resolve(name: str) -> list[str]:
         return [str(each[4][0]) for each in socket.getaddrinfo(name, None, type=socket.SOCK_STREAM)]
     except (OSError, ValueError):
         return []
+
+
+def find_leading(host: Host, config: Effective) -> list[str]:
+    """Return the addresses of the Raft peers and configured servers that have a leader now.
+
+    A server that is cut off has none, although its cluster may work.
+    """
+    # Below a prefix, the addresses are those of another host's network.
+    if host.root:
+        return []
+    peers = api.ask(host, "status/peers").value
+    addresses = [split_port(str(each))[0] for each in peers] if isinstance(peers, list) else []
+    return survey(host, config, [each for each in addresses if not is_local(each)]).leading

@@ -20,7 +20,7 @@ from host_program.consul import access, advertise, disposable, private_api
 from host_program.consul.advertise import join_addresses
 from host_program.consul.config import agent_config
 from host_program.consul.config.agent_config import EVERYWHERE, LOOPBACK, AgentConfig
-from host_program.consul.rendering import dns_config
+from host_program.consul.rendering import recursors
 from host_program.settings import LIBRARY, Host
 from host_program.system.files import read_text
 
@@ -32,6 +32,12 @@ SERVER_KEYS = ("server", "bootstrap", "bootstrap_expect")
 # The only source of go-sockaddr's templates that yields link-local addresses, such as ours:
 # https://pkg.go.dev/github.com/hashicorp/go-sockaddr/template
 SOURCE = re.compile(r"\bGetAllInterfaces\b")
+# The servers push changes of services and nodes to the cache. Only prepared queries expire, and without an age they
+# would be kept for days. An age below the time of one look-up would never be met.
+CACHE = {"use_cache": True, "cache_max_age": "10ms"}
+# With one of these set to false the agent gets no cache. A cache always reads stale data; without streaming,
+# concurrent queries shuffle one shared list, which loses instances.
+CACHE_NEEDS = ("dns_config.allow_stale", "use_streaming_backend", "rpc.enable_streaming")
 
 
 class Layers(NamedTuple):
@@ -67,8 +73,8 @@ def observe(host: Host, theirs: AgentConfig, *, mode: str = "render") -> Facts:
     # A file that cannot be read may contradict an address, and an agent with a wrong one leaves its cluster.
     is_cautious = is_existing or bool(theirs.faults)
     address = advertise.observe(host, theirs.given, is_cautious=is_cautious, mode=mode)
-    recursors = [] if is_cautious else dns_config.find_recursors(host, merged)
-    return Facts(theirs, is_existing, is_closed, shipped, merged, address, recursors)
+    servers = [] if is_cautious else recursors.choose(host, merged)
+    return Facts(theirs, is_existing, is_closed, shipped, merged, address, servers)
 
 
 def decide(host: Host, theirs: AgentConfig) -> Layers:
@@ -95,7 +101,7 @@ def documents(host: Host, facts: Facts) -> Layers:
         below["host"] = _host_below(host, given)
         # But such a file may have any of the keys that rule these out.
         if not facts.theirs.faults:
-            below["dns"] = dns_config.document(host, facts.merged, facts.recursors, is_server=is_server)
+            below["dns"] = _dns(host, facts, is_server=is_server)
         # Whoever asks a server's gRPC port is given private keys, if ACLs are off. No other host reaches it, because
         # it follows client_addr, which has only our address beside this one. An agent that is not a server has no
         # such port unless a file names it.
@@ -263,3 +269,21 @@ def _includes(host: Host, value: str) -> bool:
 def acl_settings(policy: str) -> Document:
     """Return the settings of an ACL policy."""
     return {"acl": {"enabled": False}} if policy == "off" else {"acl": {"enabled": True, "default_policy": policy}}
+
+
+def _dns(host: Host, facts: Facts, *, is_server: bool) -> Document:
+    """Return the agent's cache and its recursors.
+
+    https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file/dns
+    """
+    # A server has the catalogue itself.
+    cache = {"dns_config": CACHE} if not is_server and _may_cache(host, facts.merged) else {}
+    return {**cache, "recursors": facts.recursors} if facts.recursors else cache
+
+
+def _may_cache(host: Host, given: Mapping[str, Any]) -> bool:
+    # Without servers a query waits for the cache, instead of failing at once.
+    has_servers = bool(host.member or host.values["RETRY_JOIN"] or given.get("retry_join"))
+    # Each name in the cache takes memory on the servers, which containers that get only DNS must not fill.
+    is_trusting = host.values["CONSUL_ACCESS"] != access.NAMES_ONLY
+    return has_servers and is_trusting and not any(given.get(key) is False for key in CACHE_NEEDS)

@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 
 from host_program.consul import access
 from host_program.consul.config.agent_config import ABOVE, BELOW
-from host_program.consul.credentials import KEPT, MANAGEMENT
+from host_program.consul.secret_files import KEPT, MANAGEMENT
 from host_program.settings import Host, membership, secrets
 from host_program.settings.membership import Member
 from host_program.system.files import read_bytes, read_text

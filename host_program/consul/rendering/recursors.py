@@ -22,8 +22,12 @@ NAMESERVER = re.compile(r"^(?:# consul-docker-host: )?[ \t]*nameserver[ \t]+(\S+
 RESOLV_CONFS = ("/etc/resolv.conf", "/run/systemd/resolve/resolv.conf")
 
 
-def choose(host: Host, given: Mapping[str, Any], options: Sequence[Option]) -> list[str]:
-    """Return the recursors for an agent with these settings."""
+def choose(host: Host, given: Mapping[str, Any]) -> list[str]:
+    """Return the recursors for a new agent with these settings."""
+    # Consul appends lists, so ours would come before the administrator's.
+    if "recursors" in given or not _is_private(host, given):
+        return []
+    options = dnsmasq_conf.read(host)
     port = dnsmasq_conf.last(options, "port")
     if way_back(host, given, options) or (port and port.value != "53"):
         return upstreams(host, options)
@@ -72,3 +76,11 @@ def is_local(host: Host, address: str) -> bool:
 def _servers_in(host: Host, path: str) -> list[tuple[str, str]]:
     addresses = NAMESERVER.findall(read_text(host.path(path), 65536))
     return [(address, "53") for address in addresses if is_address(address) and not is_local(host, address)]
+
+
+def _is_private(host: Host, given: Mapping[str, Any]) -> bool:
+    """Return whether only this host reaches Consul's DNS, which resolves every name for everybody with recursors."""
+    addresses = str(given.get("addresses.dns") or given.get("client_addr") or "").split()
+    is_local = all(address.startswith("127.") or address in {host.built_in.address, "::1"} for address in addresses)
+    # At port 53 dnsmasq may ask Consul for all names.
+    return is_local and given.get("ports.dns") != 53

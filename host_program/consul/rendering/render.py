@@ -12,11 +12,11 @@ from collections.abc import Iterable, Iterator
 from typing import Any, NamedTuple
 
 from host_program import state
-from host_program.consul import access, account, admission, credentials, private_api, releases, version
+from host_program.consul import access, account, admission, private_api, releases, secret_files, version
 from host_program.consul.config import agent_config
 from host_program.consul.config.agent_config import ABOVE, BELOW, LAYERS
-from host_program.consul.credentials import CERTIFICATES, TOKEN_KEYS, TOKENS, Credentials
 from host_program.consul.rendering import autojoin, domains, layers, member, storage, upstream_fallback
+from host_program.consul.secret_files import CERTIFICATES, TOKEN_KEYS, TOKENS, Credentials
 from host_program.settings import Host, former, membership
 from host_program.system.changes import Change, optional
 from host_program.system.json_files import find_fault
@@ -62,7 +62,7 @@ def plan(host: Host, *, mode: str) -> Plan:
     ``mode`` is "start" before a start of Consul, "now" for a running one, or "render", which saves no copy.
     """
     if member.record_problem(host):
-        return Plan(is_ok=False, problems=(f"{PROGRAM}: this host's role is unknown; {credentials.KEPT}",))
+        return Plan(is_ok=False, problems=(f"{PROGRAM}: this host's role is unknown; {secret_files.KEPT}",))
     try:
         present = storage.read(host, state.RUN)
     except PermissionError:
@@ -76,7 +76,7 @@ def plan(host: Host, *, mode: str) -> Plan:
     is_new = servers != state.CONSUL_SERVERS.read(host)
 
     changes = [*_notes(host, facts), *storage.update(host, present, wanted, group)]
-    changes += credentials.registrator_token(host, secrets)
+    changes += secret_files.registrator_token(host, secrets)
     if servers != state.CONSUL_SERVERS_SAVED.read(host):
         # Nothing is rendered at a boot where another unit than ours starts Consul.
         changes.append(storage.overwrite(host, state.CONSUL_SERVERS_SAVED, servers))
@@ -106,7 +106,7 @@ def observe(host: Host, *, mode: str) -> Facts:
     grpc = decided.below.get("grpc", {}).get("addresses", {})
     # A built-in certificate does not apply to a pre-existing Consul.
     has_tls = not facts.is_existing or _layer_of(host, *CERTIFICATES) == ABOVE
-    secrets = credentials.observe(host, has_tls=has_tls)
+    secrets = secret_files.read_all(host, has_tls=has_tls)
     has_token = any(key in secrets.words and setting in releases.DIFFERENCES for key, setting in TOKEN_KEYS.items())
     line = version.of_agent(host) if has_token or "grpc_tls" in grpc else ""
     if not releases.has(line, releases.GRPC_TLS):
@@ -147,7 +147,7 @@ def render(host: Host, facts: Facts, present: storage.Stored) -> Files:
         put("encrypt", layer, admission.document(present.contents.get(f"{layer}/encrypt.json", b"")))
     elif "GOSSIP_KEY_FILE" not in secrets.unusable:
         key = word("GOSSIP_KEY_FILE", "encrypt")
-        # Consul would keep the first key in its keyring file forever. A member's is reset by keyring.py.
+        # Consul would keep the first key in its keyring file forever. A member's is reset by stored/data.py.
         encrypt = {"encrypt": key, "disable_keyring_file": host.member is None} if key else None
         put("encrypt", _layer_of(host, "GOSSIP_KEY_FILE"), encrypt)
     if secrets.unusable.isdisjoint(CERTIFICATES):

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 from host_program import restarts, state
 from host_program.consul import api
 from host_program.consul.config import agent_config, effective, endpoints
+from host_program.consul.config.unit import PACKAGED_UNIT
 from host_program.consul.restarting import outdated
 from host_program.settings import APPLY, Host
 from host_program.system import docker, systemd
@@ -245,7 +246,7 @@ def wait_until_ready(host: Host, seconds: float) -> bool:
 
 def _lacks_docker(host: Host) -> bool:
     """Return whether the agent runs in a container and Docker is stopped; its unit then stays active, and waits."""
-    return host.built_in.consul_unit != agent_config.PACKAGED_UNIT and not docker.may_ask()
+    return host.built_in.consul_unit != PACKAGED_UNIT and not docker.may_ask()
 
 
 def _is_ready(host: Host) -> bool:

@@ -9,14 +9,15 @@ from enum import Enum
 from typing import NamedTuple
 
 from host_program import state
-from host_program.consul import api, own_address, private_api
+from host_program.consul import advertise, api, private_api
 from host_program.consul.config import agent_config, effective, endpoints, flags
 from host_program.consul.config.agent_config import AgentConfig
 from host_program.consul.config.effective import Effective
-from host_program.consul.credentials import MANAGEMENT
+from host_program.consul.config.unit import PACKAGED_UNIT
 from host_program.consul.rendering import domains
 from host_program.consul.restarting import outdated
 from host_program.consul.restarting.validation import validate
+from host_program.consul.secret_files import MANAGEMENT
 from host_program.settings import APPLY, FILE, Host, is_address
 from host_program.system.files import read_text
 from host_program.system.output import PROGRAM, Failure, shorten
@@ -182,7 +183,7 @@ def find_other_address(host: Host, effective_config: Effective) -> str:
 
 
 def _find_fault(host: Host, theirs: AgentConfig, config: AgentConfig) -> str:
-    if fault := own_address.find_fault(host, config.text("bind_addr")):
+    if fault := advertise.find_fault(host, config.text("bind_addr")):
         return "; ".join(fault)
     absence = offline_too_long(host, config)
     return f"{absence}, {SLEPT}; in an hour: {APPLY}" if absence else find_mistake(host, theirs)
@@ -207,7 +208,7 @@ def find_mistake(host: Host, theirs: AgentConfig) -> str:
     """Return why Consul could not start with its files and ours, as Consul itself reports it; empty if it could."""
     command = theirs.command
     # An agent in a container is validated by its own start.
-    if command is None or command.problem or command.unit != agent_config.PACKAGED_UNIT:
+    if command is None or command.problem or command.unit != PACKAGED_UNIT:
         return ""
     paths = (agent_config.BELOW, *agent_config.paths(theirs), agent_config.ABOVE)
     validation = validate(host, command.argv[0], map(host.path, paths), flags=command.flags, seconds=VALIDATION_SECONDS)

@@ -9,6 +9,7 @@ from functools import partial
 
 from host_program import restarts
 from host_program.consul.config import agent_config, effective
+from host_program.consul.config.unit import PACKAGED_UNIT
 from host_program.consul.restarting import restart, restart_checks, turn
 from host_program.settings import APPLY, Host
 from host_program.system import scripts, systemd
@@ -71,7 +72,7 @@ def _request(host: Host, *, is_server: bool) -> None:
     takes its services out of DNS. One that is killed is back before the others count it as failed.
     """
     unit = host.built_in.consul_unit
-    if is_server or unit != agent_config.PACKAGED_UNIT:
+    if is_server or unit != PACKAGED_UNIT:
         done = systemd.request_restart(unit)
     else:
         scripts.ask(host, "before-stop", "agent", "--killed", seconds=20)

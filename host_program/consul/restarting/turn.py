@@ -12,11 +12,11 @@ import time
 from typing import Any
 
 from host_program.consul import access, admin_agent, api, quorum, releases
-from host_program.consul.client import Client
+from host_program.consul.api import Client
 from host_program.consul.config.agent_config import AgentConfig
-from host_program.consul.credentials import MANAGEMENT
 from host_program.consul.lock import Lock, RefusedError
 from host_program.consul.restarting import outdated, restart_checks
+from host_program.consul.secret_files import MANAGEMENT
 from host_program.settings import Host
 from host_program.system.output import Failure, shorten
 from host_program.system.process import timeout_factor

@@ -1,19 +1,26 @@
-"""Read and remove files in Consul's data directory."""
+"""Read and correct Consul's data directory: members, keyring and registrations. Consul documents none of its files."""
 
 from __future__ import annotations
 
 import contextlib
+import json
 import os
-from collections.abc import Iterator
+import stat
+from collections.abc import Iterator, Mapping
+from typing import Any
 
 from host_program import state
-from host_program.consul.config.agent_config import PACKAGED_UNIT
 from host_program.consul.config.effective import Effective
+from host_program.consul.config.unit import PACKAGED_UNIT
 from host_program.settings import Host
 from host_program.system.files import read_text
 
 NODE_ID, SNAPSHOT = "node-id", "serf/local.snapshot"
 EVENTS = {"alive", "not-alive", "leave", "clock", "event-clock", "query-clock", "coordinate"}
+LAN_KEYRING, WAN_KEYRING = "serf/local.keyring", "serf/remote.keyring"
+# The directories of registrations, and the field with the definition.
+DEFINITIONS = {"services": "Service", "checks": "Check"}
+LAST_SEEN = "server_metadata.json"
 
 
 def directory(host: Host, config: Effective) -> str:
@@ -69,3 +76,104 @@ def remove(host: Host, place: str, path: str) -> None:
             os.unlink(name, dir_fd=handle)
         finally:
             os.close(handle)
+
+
+def read_keyring(host: Host, config: Effective) -> list[str]:
+    """Return the keys, first the one that the agent sends with; empty if it stores none."""
+    place = directory(host, config)
+    if not place or config.get("disable_keyring_file") is True:
+        return []
+    try:
+        keys = json.loads(read_text(host.path(f"{place}/{LAN_KEYRING}")))
+    except (ValueError, RecursionError):
+        return []
+    return keys if isinstance(keys, list) and all(isinstance(each, str) for each in keys) else []
+
+
+def prepare_keyring(host: Host, config: Effective) -> None:
+    """Let a member start with its own key alone, unless the cluster has that key and sends with another one.
+
+    During a rotation the cluster sends with a key that a member's own file does not have yet. Its stored keyring has
+    that key, so the member can restart. At any other time the file decides, as on hosts that store no keyring.
+    """
+    if config.config.text("encrypt") not in read_keyring(host, config)[1:]:
+        discard_keyring(host, config)
+
+
+def discard_keyring(host: Host, config: Effective) -> None:
+    """Remove a member's stored keyring."""
+    for path in (LAN_KEYRING, WAN_KEYRING) if host.member else ():
+        remove(host, directory(host, config), path)
+
+
+def find_unknown_formats(host: Host, place: str) -> list[str]:
+    """Return the paths of the files that have another format."""
+    tests = {SNAPSHOT: is_snapshot, LAN_KEYRING: _is_keyring, LAST_SEEN: _has_last_seen}
+    texts = {path: read_text(host.path(f"{place}/{path}")) for path in tests}
+    paths = [path for path, text in texts.items() if text and not tests[path](text)]
+    paths += [path for path, token in registered_tokens(host, place) if token is None]
+    return [f"{place}/{path}" for path in sorted(paths)]
+
+
+def registered_tokens(host: Host, place: str) -> Iterator[tuple[str, str | None]]:
+    """Yield the path of each stored service and check, and its token; None if the format is unknown."""
+    for subdirectory, field in DEFINITIONS.items():
+        for path, text in files(host, place, subdirectory):
+            # The agent writes a temporary file first, and removes an empty one at its start.
+            if text and not path.endswith("tmp"):
+                is_known = isinstance(stored := _parse(text), dict) and isinstance(stored.get(field), dict)
+                yield path, stored["Token"] if is_known and isinstance(stored.get("Token"), str) else None
+
+
+def _is_keyring(text: str) -> bool:
+    return isinstance(keys := _parse(text), list) and all(isinstance(each, str) for each in keys)
+
+
+def _has_last_seen(text: str) -> bool:
+    return isinstance(stored := _parse(text), dict) and isinstance(stored.get("last_seen_unix"), int)
+
+
+def _parse(text: str) -> Any:
+    try:
+        return json.loads(text)
+    except (ValueError, RecursionError):
+        return None
+
+
+def replace_tokens(host: Host, place: str, replacements: Mapping[str, str]) -> list[str]:
+    """Give each stored registration with one of the former tokens its replacement; return those that may keep one.
+
+    The agent writes each registration into the catalogue with the token that it came with, also the default token. Once
+    that token is deleted, the catalogue would keep the last state of a dead service. No API shows or changes that
+    token, and the agent reads the files at its next reload.
+    """
+    for path, token in registered_tokens(host, place):
+        if token in replacements:
+            # The agent may remove or replace a file at any time, so only the result counts.
+            with contextlib.suppress(FileNotFoundError, ValueError, KeyError, TypeError, RecursionError):
+                _replace_token(host.path(f"{place}/{path}"), replacements)
+    kept = {None, *(former for former, new in replacements.items() if former != new)}
+    return sorted(f"{place}/{path}" for path, token in registered_tokens(host, place) if token in kept)
+
+
+def _replace_token(path: str, replacements: Mapping[str, str]) -> None:
+    """Write in place, so that a newer file of the agent stays; Consul's user may have put a link there."""
+    directory = os.open(os.path.dirname(path), os.O_PATH | os.O_DIRECTORY | os.O_NOFOLLOW)
+    try:
+        handle = os.open(os.path.basename(path), os.O_RDWR | os.O_NOFOLLOW | os.O_NONBLOCK, dir_fd=directory)
+    finally:
+        os.close(directory)
+    with open(handle, "r+b", buffering=0) as file:
+        status = os.fstat(handle)
+        if not stat.S_ISREG(status.st_mode) or status.st_nlink != 1:
+            return
+        text = file.read().decode()
+        former = json.loads(text)["Token"]
+        new = replacements[former]
+        # The field is before or after the definition, in which a tag must not receive the new token.
+        for changed in (text.replace(former, new, 1), new.join(text.rsplit(former, 1))):
+            if json.loads(changed)["Token"] == new:
+                file.seek(0)
+                file.truncate(file.write(changed.encode()))
+                os.fsync(handle)
+                return

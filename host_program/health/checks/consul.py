@@ -6,10 +6,10 @@ import re
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
-from host_program.consul import access, admission, advertise, own_address, private_api, releases, version
-from host_program.consul.admin import blocked_units, subcommands
+from host_program.consul import access, admission, advertise, private_api, releases, version
+from host_program.consul.admin import subcommands
 from host_program.consul.config import endpoints
-from host_program.consul.config.agent_config import PACKAGED_UNIT
+from host_program.consul.config.unit import PACKAGED_UNIT
 from host_program.consul.stored import identity
 from host_program.health import codes
 from host_program.health.checks import reasons
@@ -73,14 +73,14 @@ def _is_address_missing(facts: Facts) -> bool:
 
 
 def _find_address_fault(facts: Facts) -> tuple[str, str] | None:
-    return own_address.find_fault(facts.host, facts.consul.effective.config.text("bind_addr"))
+    return advertise.find_fault(facts.host, facts.consul.effective.config.text("bind_addr"))
 
 
 def _blocked_commands(facts: Facts) -> Iterator[Finding]:
     """Yield a finding for each line of a unit with a command that the agent refuses."""
     host, config = facts.host, facts.consul.effective
     blocked = access.blocked_by(facts.consul.agent.itself, config)
-    for entry, command in blocked_units.find(host, config, blocked):
+    for entry, command in subcommands.find_in_units(host, config, blocked):
         remedy = f"{_instead(facts, command)}, then: systemctl daemon-reload"
         if command == "leave":
             remedy += f" && systemctl restart {host.built_in.consul_unit}"
@@ -109,7 +109,7 @@ def _unknown_forms(facts: Facts) -> Iterator[Finding]:
 
 def _instead(facts: Facts, command: str) -> str:
     if command == "leave":
-        is_interrupt = blocked_units.is_stopped_by_interrupt(facts.host)
+        is_interrupt = subcommands.is_stopped_by_interrupt(facts.host)
         setting = "skip_leave_on_interrupt = false" if is_interrupt else "leave_on_terminate = true"
         return f"remove that line, and set {setting} in Consul's configuration, which makes it leave at each stop"
     if command == "join":

@@ -6,8 +6,8 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING
 
 from host_program.consul import admission
-from host_program.consul.config.agent_config import without_secrets
 from host_program.consul.config.effective import Effective
+from host_program.consul.config.redact import without_secrets
 from host_program.consul.stored import data
 from host_program.health.checks import consul, reasons
 from host_program.health.checks.servers import counted

@@ -8,17 +8,17 @@ import time
 from typing import NamedTuple
 
 from host_program import state
-from host_program.consul import account, api, discovery, edits, private_api, releases, running, version
+from host_program.consul import account, api, discovery, private_api, releases, running, version
 from host_program.consul.api import Answer
 from host_program.consul.config import agent_config, effective, endpoints
-from host_program.consul.config.agent_config import PACKAGED_UNIT
 from host_program.consul.config.effective import Effective
 from host_program.consul.config.endpoints import Endpoint
+from host_program.consul.config.unit import PACKAGED_UNIT
 from host_program.consul.rendering import domains, upstream_fallback
 from host_program.consul.rendering.layers import DNSMASQ_PORT
 from host_program.consul.restarting import outdated
 from host_program.consul.restarting.validation import validate
-from host_program.consul.stored import data, formats
+from host_program.consul.stored import data
 from host_program.health.probes import join
 from host_program.health.probes.join import JoinError
 from host_program.settings import Host
@@ -296,7 +296,9 @@ def probe_consul(
         version=version.of_agent(host) if agent.itself.is_refused else agent.version,
         unknown_fields=unknown_fields,
         is_edited=bool(unknown_fields) and running.is_edited(host),
-        unknown_files=tuple(formats.unknown(host, place)) if (place := data.directory(host, effective_config)) else (),
+        unknown_files=tuple(data.find_unknown_formats(host, place))
+        if (place := data.directory(host, effective_config))
+        else (),
     )
 
 
@@ -318,16 +320,16 @@ def foreign_agents(host: Host, agents: list[Process]) -> tuple[Process, ...]:
 def _waiting(host: Host, unit: Unit) -> str:
     """Return why a restart waits, unless Consul has started since; a command that is not ours leaves the note."""
     path = host.path(state.CONSUL_RESTART)
-    age = time.time() - edits.changed_at(path)
+    age = time.time() - running.changed_at(path)
     is_over = bool(unit.since) and time.monotonic() - unit.since / 1e6 < age
     return "" if is_over else shorten(read_text(path, 1000))
 
 
 def is_changed(host: Host, effective_config: Effective) -> bool:
     """Return whether a file that Consul reads at its start is newer than its start."""
-    started = edits.changed_at(host.path(state.CONSUL_STARTED))
-    files = edits.files(host, (*agent_config.paths(effective_config.theirs), state.CONSUL_ABOVE))
-    return not started or any(edits.changed_at(path) > started for path in files[:FILES_LIMIT])
+    started = running.changed_at(host.path(state.CONSUL_STARTED))
+    files = running.config_files(host, (*agent_config.paths(effective_config.theirs), state.CONSUL_ABOVE))
+    return not started or any(running.changed_at(path) > started for path in files[:FILES_LIMIT])
 
 
 def _wanted_file(host: Host, unit: Unit) -> str:

@@ -71,6 +71,6 @@ def _find_undecrypted(unit: Unit) -> set[str]:
 
 def _find_leading(host: Host, consul: Consul) -> tuple[str, ...]:
     """Return the addresses of the other servers that have a leader."""
-    from host_program.consul.outage import other_servers  # noqa: PLC0415 - a healthy host does not need it
+    from host_program.consul.outage import servers  # noqa: PLC0415 - a healthy host does not need it
 
-    return tuple(other_servers.find_leading(host, consul.effective))
+    return tuple(servers.find_leading(host, consul.effective))

@@ -3,7 +3,7 @@
 import pytest
 
 from host_program.cli import status
-from host_program.cluster import gossip, manage
+from host_program.cluster import manage, rotation
 from host_program.consul import api
 from host_program.system.output import Failure
 from tests.host.cluster.member_kit import as_member, new_host, rendering, write
@@ -30,7 +30,9 @@ def test_only_a_client_is_marked(rendered, tmp_path, lines, role, theirs, is_mar
     assert documents.get("disposable") == (MARK if is_marked else None)
 
 
-@pytest.mark.parametrize(("reason", "tries"), [("2/3 nodes reported success", 9), ("Permission denied", gossip.TRIES)])
+@pytest.mark.parametrize(
+    ("reason", "tries"), [("2/3 nodes reported success", 9), ("Permission denied", rotation.TRIES)]
+)
 def test_the_keyring_is_asked_until_gossip_has_noticed_a_death(monkeypatch, reason, tries):
     calls = []
 
@@ -43,9 +45,9 @@ def test_the_keyring_is_asked_until_gossip_has_noticed_a_death(monkeypatch, reas
     monkeypatch.setattr(manage, "call", call)
     if tries < 9:
         with pytest.raises(Failure, match=reason):
-            gossip.await_failures(None)
+            rotation.count_receivers(None)
     else:
-        gossip.await_failures(None)
+        rotation.count_receivers(None)
     assert len(calls) == tries
 
 

@@ -10,7 +10,7 @@ import pytest
 
 from consul_docker_host.core.workspace import ROOT
 from host_program import state
-from host_program.cluster import acl, fetch, keys_token, manage, renewal, rotation_record, store
+from host_program.cluster import acl, fetch, manage, renewal, store, upkeep
 from host_program.consul import access, api, secret_files
 from host_program.consul.admin import maintenance
 from host_program.containers.registrar.options import read_options
@@ -168,7 +168,7 @@ def is_valid(host, secret):
 
 
 def test_a_container_writes_keys_and_takes_locks_but_changes_no_service(server):
-    keys_token.refresh(server)
+    upkeep.refresh_keys_token(server)
     server = write(server, FILE, "CONSUL_ACCESS=keys\n")
     manage.call(server, "PUT", "agent/token/default", {"Token": default_token(server)})
     database = {"Name": "db", "Address": "192.0.2.7", "Check": {"TTL": "1h", "Status": "passing"}}
@@ -206,7 +206,7 @@ def test_a_container_writes_keys_and_takes_locks_but_changes_no_service(server):
 
 @pytest.mark.slow
 def test_traefik_routes_by_the_catalog_without_a_token(server, consul):
-    keys_token.refresh(server)
+    upkeep.refresh_keys_token(server)
     manage.call(server, "PUT", "agent/token/default", {"Token": secret_of(server, "keys")})
     # Consul's own API stands for the web server.
     web = {"Name": "web", "Address": ADDRESS, "Port": 8500, "Tags": ["traefik.http.routers.web.rule=PathPrefix(`/`)"]}
@@ -225,8 +225,8 @@ def test_a_client_gets_the_token_only_from_upgraded_servers_and_keeps_its_level(
     files = fetch.read_files(server, invitation)
     assert sorted(files) == sorted(acl.MEMBER_FILES)
     client = as_older_member(new_host(rendered, tmp_path / "client"), "client", files)
-    assert not keys_token.refresh(client)
-    assert [keys_token.refresh(each) for each in (server, client, server, client)] == [True, True, False, False]
+    assert not upkeep.refresh_keys_token(client)
+    assert [upkeep.refresh_keys_token(each) for each in (server, client, server, client)] == [True, True, False, False]
     assert is_valid(server, secret_of(client, "keys"))
     assert [default_token(each) for each in (server, client)] == [secret_of(server, "open")] * 2
     assert fetch.read_files(server, invitation)[membership.KEYS_TOKEN].strip() == secret_of(server, "keys")
@@ -241,15 +241,15 @@ def test_a_join_token_of_an_upgraded_server_brings_the_token_at_once(server):
 @pytest.mark.parametrize("is_by_older_server", [False, True])
 def test_a_rotation_replaces_the_token(server, monkeypatch, is_by_older_server):
     monkeypatch.setattr(renewal, "_activate", lambda _: None)
-    keys_token.refresh(server)
+    upkeep.refresh_keys_token(server)
     former, files = secret_of(server, "keys"), {**new_tokens(), membership.GOSSIP_KEY: f"{'B' * 43}=\n"}
-    rotation_record.write(server, rotation_record.Rotation(files, [], [], []))
+    acl.write_rotation(server, acl.Rotation(files, [], [], []))
     (create_older_tokens if is_by_older_server else acl.create_tokens)(server, files)
     renewal.take(server, files)
-    keys_token.refresh(server)
+    upkeep.refresh_keys_token(server)
     new = secret_of(server, "keys")
     assert (new != former, is_valid(server, former), is_valid(server, new)) == (True, True, True)
-    rotation_record.remove(server)
+    acl.remove_rotation(server)
     # An older server does not know the token, so the next upkeep of a newer one retires it.
-    (keys_token.refresh if is_by_older_server else acl.retire_others)(server)
+    (upkeep.refresh_keys_token if is_by_older_server else acl.retire_others)(server)
     assert (is_valid(server, former), is_valid(server, new)) == (False, True)

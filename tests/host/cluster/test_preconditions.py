@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from host_program import state
-from host_program.cluster import create, enrol, preconditions
+from host_program.cluster import enrol, preconditions
 from host_program.cluster.join_token import JoinToken
 from host_program.settings import FILE
 from host_program.settings.membership import Member
@@ -68,7 +68,7 @@ def fake(folder, name, body):
 
 
 @pytest.mark.parametrize(("number", "series"), [("1.13.9", "1.13"), ("1.8.7+dfsg1", "1.8"), ("3.0.0", "3.0")])
-@pytest.mark.parametrize("command", [create.create, lambda host: enrol.enrol(host, token_for(host))])
+@pytest.mark.parametrize("command", [enrol.create_cluster, lambda host: enrol.enrol(host, token_for(host))])
 def test_init_and_join_refuse_an_unsupported_consul_and_change_nothing(host, monkeypatch, number, series, command):
     root = Path(host.root)
     fake(root, "consul", f"echo 'Consul v{number}'")

@@ -9,7 +9,7 @@ import pytest
 
 from host_program import state
 from host_program.cluster import reconnect, store
-from host_program.consul.outage import cache, lookout, rejoin, servers
+from host_program.consul.outage import cache, lookout, servers
 from host_program.consul.rendering import autojoin, render
 from host_program.consul.restarting import restart_checks
 from host_program.settings import FILE, membership
@@ -38,7 +38,7 @@ class World:
         patch.setattr(lookout, "leader", lambda _: self.leader)
         patch.setattr(lookout, "run", lambda *_: self.actions.append("upkeep"))
         patch.setattr(cache, "reload", lambda _: self.actions.append("reload"))
-        patch.setattr(rejoin, "join", self._join)
+        patch.setattr(reconnect, "join_server", self._join)
         patch.setattr(servers, "probe", self._probe)
         patch.setattr(servers, "accepts_gossip", lambda *_: self.is_gossip_open)
         patch.setattr(autojoin, "ask_again", lambda _, entries: self.cloud if CLOUD in entries else [])

@@ -35,11 +35,11 @@ def test_the_end_of_a_rotation_names_a_join_token_for_servers_with_the_command_t
         for role, policy in (("server", "global-management"), ("client", "consul-docker-host-join"))
     ]
     record = SimpleNamespace(is_open=True, files=defaultdict(str), former=[], _replace=lambda **_: None)
-    monkeypatch.setattr(rotation.rotation_record, "read", lambda _: record)
+    monkeypatch.setattr(acl, "read_rotation", lambda _: record)
     for module, name in (
-        (rotation.rotation_record, "remove"),
+        (acl, "remove_rotation"),
         (rotation.renewal, "take"),
-        (rotation.gossip, "keep_only"),
+        (rotation, "_keep_only_key"),
     ):
         monkeypatch.setattr(module, name, lambda *_: None)
     monkeypatch.setattr(rotation, "_waiting", lambda *_: [])

@@ -9,7 +9,7 @@ from host_program.cli import rotate
 from host_program.cli.arguments import parse_arguments
 from host_program.cli.commands import COMMANDS
 from host_program.consul.config import effective
-from host_program.consul.stored import keyring, registrations
+from host_program.consul.stored import data
 from host_program.system.output import Failure
 from tests.host.cluster.member_kit import GOSSIP_KEY, as_member, new_host, rendering, write
 
@@ -48,10 +48,10 @@ def test_a_wrong_option_is_a_usage_error(line):
     ],
 )
 def test_a_start_uses_the_stored_keyring_only_before_the_member_has_the_new_key(member, text, is_kept):
-    files = [f"{DATA}/{name}" for name in (keyring.LAN, keyring.WAN)]
+    files = [f"{DATA}/{name}" for name in (data.LAN_KEYRING, data.WAN_KEYRING)]
     for file in files:
         write(member, file, text)
-    keyring.prepare_start(member, effective.read(member))
+    data.prepare_keyring(member, effective.read(member))
     assert [Path(member.path(file)).exists() for file in files] == [is_kept] * 2
 
 
@@ -64,6 +64,6 @@ def test_only_the_token_of_a_registration_is_replaced(member):
     }
     for name, document in documents.items():
         write(member, f"{DATA}/{name}", json.dumps(document))
-    assert registrations.replace_tokens(member, DATA, {"old": "newer"}) == []
+    assert data.replace_tokens(member, DATA, {"old": "newer"}) == []
     found = {name: json.loads(Path(member.path(f"{DATA}/{name}")).read_text()) for name in documents}
     assert found == {name: each | ({"Token": "newer"} if name[-1] == "a" else {}) for name, each in documents.items()}

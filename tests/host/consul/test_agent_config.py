@@ -12,8 +12,9 @@ from typing import Any
 
 import pytest
 
-from host_program.consul.config import agent_config, flags
+from host_program.consul.config import agent_config, flags, redact
 from host_program.consul.config.agent_config import AgentConfig
+from host_program.consul.config.redact import without_secrets
 from host_program.consul.restarting import validation
 from host_program.settings import Host, load_host
 from host_program.system import json_files
@@ -178,7 +179,7 @@ def test_the_generated_drop_in_is_not_the_administrator_s(place: FakeHost) -> No
     assert config.command
     assert config.command.place == f"/{VENDOR}:4"
     assert config.command.argv[2:] == ("-config-dir=/srv/consul",)
-    whole = agent_config.command_line(load_host(str(place.root)), with_ours=True)
+    whole = agent_config.read(load_host(str(place.root))).unit.extended
     assert whole
     assert whole.argv[2:] == ("-config-dir=/run/consul-docker-host/base.d", "-config-dir=/srv/consul")
 
@@ -251,20 +252,18 @@ def test_a_secret_of_the_command_line_is_not_shown(place: FakeHost) -> None:
     ],
 )
 def test_secrets_are_known_by_their_keys(key: str, is_secret: bool) -> None:
-    assert agent_config.is_secret(key) is is_secret
-    assert (agent_config.without_secrets(key, ["x"]) == "(hidden)") is is_secret
+    assert redact.is_secret(key) is is_secret
+    assert (without_secrets(key, ["x"]) == "(hidden)") is is_secret
 
 
 def test_credentials_of_cloud_auto_join_are_not_shown() -> None:
     value = ["10.0.0.1", "provider=aws tag_key=consul access_key_id=AKIA secret_access_key=abc/def region=eu"]
-    shown = agent_config.without_secrets("retry_join", value)
+    shown = without_secrets("retry_join", value)
     assert shown == [
         "10.0.0.1",
         "provider=aws tag_key=consul access_key_id=(hidden) secret_access_key=(hidden) region=eu",
     ]
-    assert agent_config.without_secrets("watches", [{"token": "abc", "type": "key"}]) == [
-        {"token": "(hidden)", "type": "key"}
-    ]
+    assert without_secrets("watches", [{"token": "abc", "type": "key"}]) == [{"token": "(hidden)", "type": "key"}]
 
 
 def test_only_the_files_that_consul_reads_are_judged_as_it_reads_them(host: FakeHost) -> None:

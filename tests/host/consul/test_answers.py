@@ -14,7 +14,7 @@ from host_program.cluster import backups, restoration, retirement, snapshot
 from host_program.consul import account, api, quorum
 from host_program.consul.admin import maintenance
 from host_program.consul.admin.instances import Reader
-from host_program.consul.client import Client
+from host_program.consul.api import Client
 from host_program.containers import drain
 from host_program.containers.registrar import engine, forget, services
 from host_program.settings import load_host

@@ -8,7 +8,7 @@ from types import SimpleNamespace
 import pytest
 
 from host_program import restarts, state
-from host_program.consul import edits, running
+from host_program.consul import running
 from host_program.consul.config import effective
 from tests.host.cluster.member_kit import new_host, write
 from tests.host.healthy import in_process
@@ -54,7 +54,7 @@ def set_journal(monkeypatch, *, received, written, first="==> Starting Consul ag
     stamp = datetime.fromtimestamp(written, timezone(timedelta(hours=2))).strftime("%Y-%m-%dT%H:%M:%S.%f")[:-3]
     lines = (first, f"{stamp}+0200 [INFO]  agent: started state syncer")
     log = "".join(f"{received:.6f} web-1 consul[7]: {line}\n" for line in lines)
-    monkeypatch.setattr(edits, "run", lambda *_: SimpleNamespace(out=log))
+    monkeypatch.setattr(running, "run", lambda *_: SimpleNamespace(out=log))
 
 
 def corrected(host):

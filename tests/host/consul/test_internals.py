@@ -20,10 +20,10 @@ from host_program.cluster import acl, retirement, snapshot
 from host_program.consul import access, disposable, mixed, quorum, running
 from host_program.consul.admin import maintenance
 from host_program.consul.admin_agent import free_port
-from host_program.consul.client import Client
+from host_program.consul.api import Client
 from host_program.consul.config import effective
 from host_program.consul.restarting import catching_up
-from host_program.consul.stored import data, formats, keyring, registrations
+from host_program.consul.stored import data
 from host_program.containers.registrar import last_boot
 from host_program.health.probes import servers
 from host_program.system import dns_client
@@ -134,15 +134,15 @@ def test_the_data_directory_has_the_files_that_the_program_reads(server, join):
         old, new = (server.api.call("PUT", "acl/token", {})["SecretID"] for _ in range(2))
         service = {"Name": "web", "Meta": {"docker-container": "0a1b"}, "Check": {"TTL": "1h"}}
         client.api._replace(token=old).call("PUT", "agent/service/register", service)
-        assert registrations.replace_tokens(host, DATA, {old: new}) == []
-        assert [token for _, token in formats.tokens(host, DATA)] == [new, new]
+        assert data.replace_tokens(host, DATA, {old: new}) == []
+        assert [token for _, token in data.registered_tokens(host, DATA)] == [new, new]
         assert Path(host.path(f"{DATA}/{data.NODE_ID}")).read_text() == member(server, "files")["Tags"]["id"]
-        assert json.loads(Path(host.path(f"{DATA}/{keyring.LAN}")).read_text()) == [GOSSIP_KEY]
+        assert json.loads(Path(host.path(f"{DATA}/{data.LAN_KEYRING}")).read_text()) == [GOSSIP_KEY]
         last_boot.discard(host, DATA)
         reload(client)
         assert (client.api.ask("agent/services").value, client.api.ask("agent/checks").value) == ({}, {})
     for each in (server, client):
-        assert formats.unknown(each.host, DATA) == []
+        assert data.find_unknown_formats(each.host, DATA) == []
         assert {path.name for path in Path(each.host.path(DATA)).iterdir()} <= set(retirement.DATA)
         assert data.was_server(each.host, DATA) is (each is server)
 
@@ -152,7 +152,7 @@ def test_serf_stores_the_members(join):
         client.process.send_signal(signal.SIGINT)
         client.process.wait(scaled(30))
     assert {"server", "stored"} <= data.members(client.host, DATA)
-    assert formats.unknown(client.host, DATA) == []
+    assert data.find_unknown_formats(client.host, DATA) == []
 
 
 def test_the_catalog_finds_a_node_by_its_id(server):

@@ -64,7 +64,7 @@ def test_a_request_names_the_datacenter(rendered, tmp_path, serve, theirs):
         host = write(as_member(host, "client"), "/etc/consul-docker-host/cluster/servers", ADDRESS)
     rendering(host)
     assert servers.entries(host, effective.read(host)) == [ADDRESS]
-    assert servers.with_leader(host, effective.read(host)) == [ADDRESS]
+    assert servers.survey(host, effective.read(host)).leading == [ADDRESS]
 
 
 @pytest.mark.parametrize(

@@ -53,7 +53,9 @@ def cluster(tmp_path_factory):
             command = [consul_program(), "agent", f"-config-file={folder}/{address}.json"]
             stack.callback(stack.enter_context(subprocess.Popen(command, stdout=subprocess.DEVNULL)).kill)
         end = time.monotonic() + 60
-        while not servers.has_leader(servers.Access(port, servers.WITHOUT_CERTIFICATE, datacenter="dc1"), LEADING):
+        while not servers.probe(
+            servers.Access(port, servers.WITHOUT_CERTIFICATE, datacenter="dc1"), LEADING
+        ).has_leader:
             assert time.monotonic() < end, "no leader"
             time.sleep(0.2)
         yield folder, port

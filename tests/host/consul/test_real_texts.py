@@ -9,8 +9,8 @@ import dns.query
 import pytest
 
 from host_program.cli import deploy
-from host_program.cluster import acl, fetch, gossip, snapshot
-from host_program.consul.client import Client
+from host_program.cluster import acl, fetch, rotation, snapshot
+from host_program.consul.api import Client
 from host_program.consul.rendering import autojoin
 from host_program.health.checks import consul
 from host_program.health.checks import dns as cache
@@ -132,8 +132,8 @@ def test_the_transaction_before_a_backup_has_its_place_in_the_log(cluster):
 def test_a_refused_service_and_a_member_that_misses_a_key(cluster):
     with client(cluster, STOCK, {"agent": ROOT}, services=[{"name": "web"}]) as logged:
         assert logged(lambda log: unlisted.REFUSAL in log)
-    assert gossip.MISSING == deploy.INCOMPLETE
-    with pytest.raises(OSError, match=gossip.MISSING):
+    assert rotation.MISSING == deploy.INCOMPLETE
+    with pytest.raises(OSError, match=rotation.MISSING):
         cluster.api("operator/keyring", method="GET", token=ROOT)
 
 

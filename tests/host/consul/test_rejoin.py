@@ -11,10 +11,11 @@ from types import SimpleNamespace
 import pytest
 
 from host_program import state
+from host_program.cluster import reconnect
 from host_program.consul import access, api
 from host_program.consul.admin_agent import free_port
 from host_program.consul.config import effective
-from host_program.consul.outage import cache, rejoin
+from host_program.consul.outage import cache
 from host_program.consul.rendering import storage
 from tests.host.cluster.member_kit import GOSSIP_KEY, new_host, write
 from tests.host.consul.test_internals import ADDRESS, SITE, agent, wait_for
@@ -72,7 +73,7 @@ def lone_client(rendered, tmp_path, monkeypatch):
 def test_a_client_without_a_server_joins_one(server, lone_client, settings, reloads):
     with lone_client(**settings) as client:
         assert not api.ask(client.host, "status/leader").is_ok
-        assert rejoin.join(client.host, client.config, server.gossip)
+        assert reconnect.join_server(client.host, client.config, server.gossip)
         wait_for(lambda: api.ask(client.host, "status/leader").value, "no leader")
         assert client.reloads == reloads
         assert not state.RECOVERY_TOKEN.exists(client.host)
@@ -80,12 +81,12 @@ def test_a_client_without_a_server_joins_one(server, lone_client, settings, relo
 
 def test_a_client_that_blocks_the_endpoint_is_not_reloaded(server, lone_client):
     with lone_client(http_config={"block_endpoints": list(access.BLOCKED)}) as client:
-        assert not rejoin.join(client.host, client.config, server.gossip)
+        assert not reconnect.join_server(client.host, client.config, server.gossip)
         assert client.reloads == []
 
 
 def test_a_join_that_fails_leaves_no_token(lone_client):
     with lone_client(acl=DENY) as client:
-        assert not rejoin.join(client.host, client.config, f"{ADDRESS}:{free_port(ADDRESS)}")
+        assert not reconnect.join_server(client.host, client.config, f"{ADDRESS}:{free_port(ADDRESS)}")
         assert client.reloads == [0o640]
         assert not state.RECOVERY_TOKEN.exists(client.host)

@@ -6,7 +6,7 @@ import pytest
 
 from host_program.cluster import preconditions, renewal
 from host_program.consul.config import effective
-from host_program.consul.stored import data, formats, registrations
+from host_program.consul.stored import data
 from host_program.settings import membership
 from host_program.system.output import Failure
 from tests.host.cluster.member_kit import as_member, new_host, write
@@ -26,7 +26,7 @@ FILES = {
 @pytest.mark.parametrize("name", FILES)
 def test_only_an_unknown_format_is_reported(rendered, tmp_path, name):
     host = write(new_host(rendered, tmp_path), f"{DATA}/services/b-1234.tmp", '{"Tok')
-    found = [formats.unknown(write(host, f"{DATA}/{name}", text), DATA) for text in FILES[name]]
+    found = [data.find_unknown_formats(write(host, f"{DATA}/{name}", text), DATA) for text in FILES[name]]
     assert found == [[], [f"{DATA}/{name}"]]
 
 
@@ -44,7 +44,7 @@ def test_an_unknown_list_of_members_may_be_that_of_a_cluster(rendered, tmp_path)
 @pytest.mark.parametrize("text", [FILES["checks/a"][1], "\0encrypted", r'{"Token": "\u006fld", "Check": {}}'])
 def test_a_token_that_cannot_be_replaced_is_reported(rendered, tmp_path, text):
     host = write(new_host(rendered, tmp_path), f"{DATA}/checks/a", text)
-    assert registrations.replace_tokens(host, DATA, {"old": "new"}) == [f"{DATA}/checks/a"]
+    assert data.replace_tokens(host, DATA, {"old": "new"}) == [f"{DATA}/checks/a"]
 
 
 def test_a_member_with_such_a_token_does_not_announce_its_new_secrets(rendered, tmp_path, monkeypatch):

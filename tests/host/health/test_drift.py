@@ -4,7 +4,6 @@ import json
 
 import pytest
 
-from host_program.consul.outage import other_servers
 from tests.host import network
 from tests.host.faults import LOOPING, Fault, settings
 from tests.host.faults_cluster import ALIVE, FAILED, membership, servers
@@ -25,7 +24,7 @@ def check(healthy, monkeypatch, capsys):
 
     def lines(code, *, answers=(), files=(), leading=()):
         Fault(item="", state="", text="", remedy="", answers=answers, files=files).inject(healthy)
-        monkeypatch.setattr(other_servers, "find_leading", lambda *_: list(leading))
+        monkeypatch.setattr("host_program.consul.outage.servers.find_leading", lambda *_: list(leading))
         return {line["name"]: line for line in json.loads(command("check", "--json", code=code))["links"]}
 
     return lines
