@@ -125,9 +125,8 @@ CONSUL_ADDRESS = _stored("consul.address", "consul")  # the advertised address o
 CONSUL_IDENTITY = _stored("identity.json", "consul")  # the machine, name and address of the last start
 CONSUL_VERSION = _stored("consul.version", "consul")  # the version of Consul's program
 CONSUL_RESTART = _runtime("consul-restart", "consul")  # why a restart waits, or what prevents it
-CONSUL_OUTAGE = _runtime(
-    "consul-outage", "consul"
-)  # the client has lost its servers; whether it was restarted for that
+# The client has lost its servers; whether it was restarted for that.
+CONSUL_OUTAGE = _runtime("consul-outage", "consul")
 CACHE_BYPASS = _runtime("consul.d/transient-cache.json", "consul")  # no part of a rendering: turns the DNS cache off
 RECOVERY_TOKEN = _runtime("consul.d/transient-token.json", "consul")  # no part of one either: lets the client rejoin
 LAST_ACCESS = _runtime("access", "consul")  # the last valid CONSUL_ACCESS

@@ -52,6 +52,7 @@ OPTIONS = (
     Word("--version", "Print the version"),
 )
 YES = Word("--yes", "Do not ask for a confirmation")
+NO_APPLY = Word("--no-apply", "Only write the file, as in an image or a script")
 COMMANDS = {
     "init": Command(
         target="cli.join:init",
@@ -91,7 +92,7 @@ If the cluster does not accept the token, this host is unchanged. On a member it
 takes the cluster's secrets, if a rotation or a restore has changed them.""",
     ),
     "rotate": Command(
-        target="cli.rotate:main",
+        target="cli.cluster:rotate",
         summary="Replace the cluster's gossip key and tokens, on a server",
         words=(
             Word("--expel", "Remove a client that is cut off the network, and its secrets", "NODE", True),
@@ -106,7 +107,7 @@ is DISPOSABLE. Then run rotate --finish. Each step can be repeated. Earlier join
 tokens stop working at once.""",
     ),
     "leave": Command(
-        target="cli.leave:main",
+        target="cli.cluster:leave",
         summary="Take this host out of its cluster for good",
         words=(YES,),
         details="""
@@ -152,7 +153,7 @@ It changes nothing.""",
     "set": Command(
         target="cli.set:set_keys",
         summary="Set keys in /etc/default/consul-docker-host, and apply them",
-        words=(Word("--no-apply", "Only write the file, as in an image or a script"),),
+        words=(NO_APPLY,),
         takes_several=True,
         operand="words",
         operand_count="+",
@@ -164,7 +165,7 @@ exits with 3; otherwise it exits as apply does. Keys: man 5 consul-docker-host""
     "unset": Command(
         target="cli.set:unset_keys",
         summary="Remove keys from /etc/default/consul-docker-host, and apply",
-        words=(Word("--no-apply", "Only write the file, as in an image or a script"),),
+        words=(NO_APPLY,),
         takes_several=True,
         operand="words",
         operand_count="+",
@@ -185,7 +186,7 @@ It returns when a restarted Consul answers again, or after 60 s.
 Docker is never restarted.""",
     ),
     "backup": Command(
-        target="cli.backup:backup",
+        target="cli.cluster:backup",
         summary="Save the cluster's data and secrets, on a server",
         takes_several=True,
         operand="file",
@@ -196,7 +197,7 @@ It writes one verified tar.gz that only root can read; without FILE, into
 BACKUP_DIR. Without a leader it saves what this server has.""",
     ),
     "restore": Command(
-        target="cli.backup:restore",
+        target="cli.cluster:restore",
         summary="Restore a cluster from a backup, also on a new host",
         words=(YES,),
         takes_several=True,
@@ -210,7 +211,7 @@ the backup's server did not run, and sets APPLICATIONS to the others.
 A damaged backup, or one of another cluster, changes nothing.""",
     ),
     "recover": Command(
-        target="cli.recover:main",
+        target="cli.cluster:recover",
         summary="Make a cluster that has lost its quorum work again",
         words=(YES,),
         details="""
@@ -341,7 +342,7 @@ INTERNAL = {
     "dnsmasq": Command("cli.dns:dnsmasq", takes_several=True),
     "forwarder": Command("dns.forwarder:main"),
     "guard": Command("cli.firewall:guard", takes_several=True),
-    "join-unattended": Command("cli.unattended:main"),
+    "join-unattended": Command("cli.join:join_unattended"),
     "metrics": Command("cli.check:refresh_metrics"),
     "next-step": Command("cli.internal:print_next_step"),
     "prepare-boot": Command("next_boot:main"),

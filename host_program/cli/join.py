@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import getpass
+import re
 import sys
+import time
 from collections.abc import Sequence
 
 from host_program.cli.check import as_text
@@ -13,9 +15,9 @@ from host_program.cluster.join_token import PREFIX, SIZE_LIMIT, JoinToken
 from host_program.health.checks import Line, walk
 from host_program.health.facts import gather
 from host_program.health.finding import OK, WARN
-from host_program.settings import Host, membership
+from host_program.settings import Host, load_host, membership
 from host_program.settings.values import shown
-from host_program.system.output import PROGRAM, Failure, say, shorten
+from host_program.system.output import PROGRAM, Failure, say, shorten, warn
 from host_program.system.process import run, wait_until
 
 CHECK_SECONDS = 90
@@ -25,6 +27,7 @@ SETTLING = {"consul", "api", "joined", "dns", "registrator"}
 SETTLE_SECONDS = 20
 # No cluster can fix these items, so they are only reported.
 UNRELATED = {"upstreams", "environment", "docker", "application", "units"}
+FIRST_PAUSE, LONGEST_PAUSE = 2, 30
 
 
 def init(host: Host) -> int:
@@ -33,7 +36,7 @@ def init(host: Host) -> int:
         if found.member and not found.member.is_server:
             raise Failure(f"this host is a client of a cluster, and is unchanged; to leave first: {PROGRAM} leave")
         member = enrol.complete_cluster(_resume(found) if found.member else enrol.create_cluster(found))
-    report(member)
+    _wait_for_check(member)
     say(
         "",
         "To add a host, print a token here and give it to that host:",
@@ -46,12 +49,11 @@ def init(host: Host) -> int:
 
 def join(host: Host, *, sources: Sequence[str] = (), rereads: bool = False) -> int:
     """Join the token's cluster, or complete what an earlier run has begun; with ``rereads``, a member reads a token."""
-    source = _source(sources)
+    source = _token_source(sources)
     store.require_root(host, "join")
-    is_set = bool(host.values["JOIN_TOKEN_FILE"] or host.values["JOIN_TOKEN_COMMAND"])
     # A member needs no token, and a secret store may have forgotten it.
-    needs_none = host.member and is_set and not (source or rereads)
-    token = None if needs_none else _read(host, source or ("" if is_set else "-"))
+    needs_none = host.member and host.has_join_token and not (source or rereads)
+    token = None if needs_none else _read_token(host, source or ("" if host.has_join_token else "-"))
     with store.exclusive(host, "join") as found:
         if found.member and token:
             enrol.require_same(found, token)
@@ -62,7 +64,7 @@ def join(host: Host, *, sources: Sequence[str] = (), rereads: bool = False) -> i
         wait_until(lambda: peers.addresses(member), CHECK_SECONDS)
         if peers.refresh(member):
             activate.reload_consul(member)
-    report(member)
+    _wait_for_check(member)
     return 0
 
 
@@ -72,7 +74,7 @@ def _resume(host: Host) -> Host:
     return host
 
 
-def _source(arguments: Sequence[str]) -> str:
+def _token_source(arguments: Sequence[str]) -> str:
     source = "".join(arguments[:1])
     if any(PREFIX in each for each in arguments):
         reason = "every user can read a command's arguments, so the token is not taken from there"
@@ -82,7 +84,7 @@ def _source(arguments: Sequence[str]) -> str:
     return source
 
 
-def _read(host: Host, source: str) -> JoinToken:
+def _read_token(host: Host, source: str) -> JoinToken:
     """Read the token from standard input ("-"), a file, or where the settings say (empty)."""
     key = "" if source else "JOIN_TOKEN_FILE" if host.values["JOIN_TOKEN_FILE"] else "JOIN_TOKEN_COMMAND"
     try:
@@ -92,7 +94,7 @@ def _read(host: Host, source: str) -> JoinToken:
             content = getpass.getpass("Join token: ").encode() if is_typed else sys.stdin.buffer.read(SIZE_LIMIT + 1)
         elif key == "JOIN_TOKEN_COMMAND":
             name = f"{host.source(key)}: the output of {key}"
-            content = _output(host)
+            content = _run_token_command(host)
         else:
             name = f"{host.source(key)}: {key}: {host.values[key]}" if key else shown(source, "the file")
             with open(host.path(host.values[key]) if key else source, "rb") as file:
@@ -106,7 +108,7 @@ def _read(host: Host, source: str) -> JoinToken:
         raise Failure(f"{name} {error}") from None
 
 
-def _output(host: Host) -> bytes:
+def _run_token_command(host: Host) -> bytes:
     done = run("/bin/sh", "-c", host.values["JOIN_TOKEN_COMMAND"], seconds=COMMAND_SECONDS)
     if not done.is_ok:
         reason = shorten(done.err.partition(PREFIX)[0])
@@ -114,12 +116,12 @@ def _output(host: Host) -> bytes:
     return done.out.encode()
 
 
-def report(host: Host) -> None:
+def _wait_for_check(host: Host) -> None:
     """Wait until the check passes, and print what it still finds; raise Failure if Consul or its names do not work."""
     open_lines: list[Line] = []
     notes: list[Line] = []
 
-    def look() -> list[Line]:
+    def check_again() -> list[Line]:
         facts = gather(host)
         lines = walk(facts)
         open_lines[:] = (line for line in lines if line.finding.state != OK)
@@ -133,10 +135,38 @@ def report(host: Host) -> None:
     def is_settled() -> bool:
         return SETTLING.isdisjoint(line.item for line in open_lines)
 
-    if wait_until(lambda: not look() or works(), CHECK_SECONDS) and not is_settled():
-        wait_until(lambda: not look() or is_settled(), SETTLE_SECONDS)
+    if wait_until(lambda: not check_again() or works(), CHECK_SECONDS) and not is_settled():
+        wait_until(lambda: not check_again() or is_settled(), SETTLE_SECONDS)
     say(*as_text((*notes, *open_lines)))
     role = f"a {host.values['ROLE']} of the cluster in {host.values['DATACENTER']}"
     if not works():
         raise Failure(f"this host is {role}, but does not work yet; correct the above, then: {PROGRAM} check")
     say(f"This host is {role}. Its secrets are in {membership.DIRECTORY}.")
+
+
+def join_unattended(host: Host, arguments: list[str]) -> int:
+    """Repeat `join` until the host is a member, or its settings name no token; log a reason once while it lasts."""
+    del arguments
+    pause, last = FIRST_PAUSE, ""
+    while host.awaits_join or (last and _is_shut_out(host)):
+        try:
+            return join(host, rereads=True)
+        except Failure as failure:
+            # Times and the IDs of requests differ in each attempt.
+            reason = re.sub(r"\S*[0-9]\S*", "", str(failure))
+            if reason != last:
+                warn(str(failure))
+        # What a member still lacks is for `check` to report.
+        host = load_host(host.root)
+        if host.member and not _is_shut_out(host):
+            break
+        if not last:
+            say(f"trying again until this host has joined, with pauses of up to {LONGEST_PAUSE} s")
+        time.sleep(pause)
+        host, pause, last = load_host(host.root), min(2 * pause, LONGEST_PAUSE), reason
+    return 0
+
+
+def _is_shut_out(host: Host) -> bool:
+    """Return whether a new client reaches no server, as when a rotation began just after it had fetched the secrets."""
+    return host.has_join_token and host.member is not None and not host.member.is_server and not peers.addresses(host)

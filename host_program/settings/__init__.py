@@ -13,7 +13,7 @@ import os
 from typing import NamedTuple
 
 from host_program import state
-from host_program.settings import former, membership, protections
+from host_program.settings import membership, protections
 from host_program.settings.membership import Member
 from host_program.settings.parser import Line, decode, parse_line, split_lines
 from host_program.settings.values import PORT_LIMIT as PORT_LIMIT
@@ -95,9 +95,14 @@ class Host(NamedTuple):
     member: Member | None = None
 
     @property
+    def has_join_token(self) -> bool:
+        """Whether the settings name a file or a command that has a join token."""
+        return bool(self.values["JOIN_TOKEN_FILE"] or self.values["JOIN_TOKEN_COMMAND"])
+
+    @property
     def awaits_join(self) -> bool:
         """Whether the settings name a join token, and the host is no member yet."""
-        return self.member is None and bool(self.values["JOIN_TOKEN_FILE"] or self.values["JOIN_TOKEN_COMMAND"])
+        return self.member is None and self.has_join_token
 
     @property
     def fixed_address(self) -> str:
@@ -108,6 +113,15 @@ class Host(NamedTuple):
     def has_our_acls(self) -> bool:
         """Whether the host is a member, and no line has weakened its ACLs."""
         return self.member is not None and self.values["ACL"] == "deny"
+
+    @property
+    def former_access(self) -> str:
+        """The former default of CONSUL_ACCESS if this host keeps it (former.py); else empty."""
+        if "CONSUL_ACCESS" in self.lines or self.built_in.keys["CONSUL_ACCESS"].value or self.member is None:
+            return ""
+        # A membership without this token is older than the level "keys", or its servers are.
+        is_older = not os.path.exists(self.path(membership.path(membership.KEYS_TOKEN)))
+        return "open" if is_older else state.FORMER_CHOICE("CONSUL_ACCESS").read(self).strip()
 
     def path(self, place: str) -> str:
         """Return the path with the host's prefix."""
@@ -207,7 +221,7 @@ def _with_default_access(host: Host) -> Host:
     """Return the host with a level of access; if nobody has chosen one, it depends on the cluster."""
     if host.values["CONSUL_ACCESS"]:
         return host
-    level = former.choice(host, "CONSUL_ACCESS") or ("keys" if host.has_our_acls else "open")
+    level = host.former_access or ("keys" if host.has_our_acls else "open")
     return host._replace(values={**host.values, "CONSUL_ACCESS": level})
 
 

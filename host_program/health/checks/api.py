@@ -11,7 +11,7 @@ from host_program.consul.api import FAILING, UNREADABLE, Answer, ask, with_reaso
 from host_program.consul.config import endpoints
 from host_program.health.checks import consul
 from host_program.health.finding import OK, Finding, broken, ok, timed_out, warn
-from host_program.settings import FILE, OTHER_REGISTRAR, SET, UNSET, WRONG, Host, former
+from host_program.settings import FILE, OTHER_REGISTRAR, SET, UNSET, WRONG, Host
 from host_program.system import systemd
 from host_program.system.output import PROGRAM
 
@@ -85,7 +85,7 @@ def _answering(facts: Facts, at: str) -> Finding:
 
 def _other_level(host: Host, text: str) -> Finding | None:
     """Return the finding that containers lack the level "keys", although it is the default or was chosen."""
-    if host.has_our_acls and former.choice(host, "CONSUL_ACCESS"):
+    if host.has_our_acls and host.former_access:
         # It is no warning, because an upgrade must not make a healthy host fail its monitoring.
         first = "" if access.has_keys_token(host) else f"upgrade {PROGRAM} on the servers, wait 5 minutes, and "
         return ok(

@@ -2,7 +2,7 @@
 
 import pytest
 
-from host_program.cli import unattended
+from host_program.cli import join
 from host_program.settings import FILE, load_host
 from tests.host.conftest import SCRIPTS
 
@@ -11,7 +11,7 @@ JOIN = "run/consul-docker-host/consul.d/join.json"
 
 def test_without_a_key_it_ends_at_once(host, capsys):
     # pytest's standard input raises an error when it is read.
-    assert unattended.main(load_host(str(host.root)), []) == 0
+    assert join.join_unattended(load_host(str(host.root)), []) == 0
     assert capsys.readouterr() == ("", "")
 
 
@@ -25,8 +25,8 @@ def test_it_logs_each_reason_once_and_ends_when_the_key_is_removed(host, monkeyp
         if len(pauses) in steps:
             host.put(*steps[len(pauses)])
 
-    monkeypatch.setattr(unattended.time, "sleep", sleep)
-    assert unattended.main(load_host(str(host.root)), []) == 0
+    monkeypatch.setattr(join.time, "sleep", sleep)
+    assert join.join_unattended(load_host(str(host.root)), []) == 0
     assert pauses == [2, 4, 8, 16, 30, 30, 30]
     missing, empty = capsys.readouterr().err.splitlines()
     assert "/token cannot be read" in missing

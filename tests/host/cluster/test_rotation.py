@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from host_program.cli import rotate
 from host_program.cli.arguments import parse_arguments
+from host_program.cli.cluster import rotate
 from host_program.cli.commands import COMMANDS
 from host_program.consul.config import effective
 from host_program.consul.stored import data
@@ -34,7 +34,7 @@ def test_nodes_are_given_one_by_one_or_with_commas():
 )
 def test_a_wrong_option_is_a_usage_error(line):
     with pytest.raises(Failure) as caught:
-        rotate.main(None, **parse_arguments("rotate", COMMANDS["rotate"], line.split()))
+        rotate(None, **parse_arguments("rotate", COMMANDS["rotate"], line.split()))
     assert caught.value.code == 3
 
 
