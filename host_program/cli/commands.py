@@ -356,9 +356,9 @@ INTERNAL = {
     "scheduled-backup": Command("cluster.backups:main"),
     "selected-address": Command("cli.internal:print_selected_address"),
     "shell-settings": Command("cli.internal:print_settings"),
-    "suspend-checks": Command("containers.registrar.stops:suspend_checks"),
+    "suspend-checks": Command("containers.registrar.forget:suspend_checks"),
     "upkeep": Command("cluster.upkeep:main"),
     "withdraw": Command(
-        "containers.registrar.stops:withdraw", hidden=("--docker-stops", "--docker-restarts", "--docker-ended")
+        "containers.registrar.forget:withdraw", hidden=("--docker-stops", "--docker-restarts", "--docker-ended")
     ),
 }

@@ -12,7 +12,7 @@ from typing import Any
 from host_program.consul import advertise, api, missing
 from host_program.containers import docker_dns
 from host_program.settings import SET, Host, is_ipv4
-from host_program.system import docker, json_files
+from host_program.system import docker
 from host_program.system.chroot import is_chroot
 from host_program.system.files import read_text, replace_file
 from host_program.system.output import PROGRAM, Failure, say, shorten, warn
@@ -43,7 +43,7 @@ def address(host: Host) -> str:
     if not os.path.exists(host.path(SYSCTL)):
         return ""
     try:
-        return shorten(str(_read(host).get("ip") or ""))
+        return shorten(str(docker_dns.read_settings(host).get("ip") or ""))
     except Failure:
         return ""
 
@@ -54,10 +54,8 @@ def restart(host: Host) -> str:
     Docker keeps that bridge as it is if a container has outlived the restart: initNetworkController in
     https://github.com/moby/moby/blob/master/daemon/daemon_unix.go
     """
-    from host_program.containers.registrar import stops  # noqa: PLC0415 - it would slow the start of `check`
-
     command = docker_dns.RESTARTS[docker_dns.find_file(host)]
-    if not stops.has_live_restore(host, is_running=docker.may_ask()):
+    if not docker.has_live_restore(host, is_running=docker.may_ask()):
         return f"Docker is restarted: {command}"
     stopped = f"ids=$(docker ps -q); docker stop $ids; {command}; docker start $ids"
     return f"Docker starts while no container runs, because it has live-restore; reboot, or: {stopped}"
@@ -70,7 +68,7 @@ def _effect(host: Host) -> str:
 def _turn_on(host: Host) -> str:
     if is_chroot(host.root):
         raise Failure(f"an image would get the address of its build machine; run this at its first boot: {ON}")
-    file, settings = docker_dns.find_file(host), _read(host)
+    file, settings = docker_dns.find_file(host), docker_dns.read_settings(host)
     wanted = advertise.required(host) or api.ask(host, "agent/self").text("Member", "Addr")
     if not is_ipv4(wanted):
         reason = missing.consul(host) or "Consul advertises no IPv4 address; start it"
@@ -115,7 +113,7 @@ def _allow_early_bind() -> None:
 def _turn_off(host: Host) -> str:
     if not os.path.exists(host.path(SYSCTL)):
         return "already off"
-    file, settings = docker_dns.find_file(host), _read(host)
+    file, settings = docker_dns.find_file(host), docker_dns.read_settings(host)
     if BINDING in _bridge_options(file, settings) or "ip" in settings:
         _remove_keys(host, file, settings)
     os.unlink(host.path(SYSCTL))
@@ -131,11 +129,6 @@ def _remove_keys(host: Host, file: str, settings: dict[str, Any]) -> None:
         replace_file(host.path(file), docker_dns.dump({**kept, DEFAULTS: defaults} if defaults else kept), name=file)
     else:
         os.unlink(host.path(file))
-
-
-def _read(host: Host) -> dict[str, Any]:
-    file = docker_dns.find_file(host)
-    return json_files.read_object(host.root, file) if os.path.lexists(host.path(file)) else {}
 
 
 def _bridge_options(file: str, settings: dict[str, Any]) -> dict[str, str]:

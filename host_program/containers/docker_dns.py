@@ -7,7 +7,6 @@ byte for byte.
 from __future__ import annotations
 
 import contextlib
-import glob
 import json
 import os
 import re
@@ -21,13 +20,11 @@ from host_program.settings import APPLY, Host
 from host_program.system import docker, json_files, systemd
 from host_program.system.changes import Change, remove
 from host_program.system.chroot import is_chroot
-from host_program.system.files import read_bytes, read_text, replace_file
+from host_program.system.files import matching, read_bytes, read_text, replace_file
 from host_program.system.output import PROGRAM, Failure, clean, say, warn
 from host_program.system.process import have, run
 
-FILE = "/etc/docker/daemon.json"
-# The snap of Docker reads another file, and its command cannot be called by a unit with a sandbox.
-SNAP_FILE = "/var/snap/docker/current/config/daemon.json"
+FILE, SNAP_FILE = docker.DAEMON_JSON, docker.SNAP_DAEMON_JSON
 RESTARTS = {FILE: "systemctl restart docker", SNAP_FILE: "snap restart docker"}
 BEFORE, WRITTEN, DIRECTORY_MADE = state.DAEMON_JSON_BEFORE, state.DAEMON_JSON_WRITTEN, state.DOCKER_DIRECTORY_MADE
 POSTPONED = state.DOCKER_DNS_POSTPONED
@@ -185,6 +182,12 @@ def find_file(host: Host) -> str:
     return SNAP_FILE if is_snap else FILE
 
 
+def read_settings(host: Host) -> dict[str, Any]:
+    """Return the object in Docker's file, which need not exist; raise Failure if it is invalid."""
+    file = find_file(host)
+    return json_files.read_object(host.root, file) if os.path.lexists(host.path(file)) else {}
+
+
 def status(host: Host) -> bool:
     """Return whether Docker's file has our address as its first name server; only that one is asked for every name."""
     servers = _servers(_load(host, find_file(host)))
@@ -202,7 +205,7 @@ def turn_on(host: Host) -> str:
     """Add our address to Docker's file and return the message; raise Failure if the administrator has set the key."""
     file = find_file(host)
     content = read_bytes(host.path(file))
-    settings = json_files.read_object(host.root, file) if os.path.lexists(host.path(file)) else {}
+    settings = read_settings(host)
     address = host.built_in.address
     require_port(host)
     servers = _servers(settings)
@@ -279,8 +282,7 @@ def _asks(host: Host, container: dict[str, Any]) -> bool:
 
 def has_option(host: Host, option: re.Pattern[str]) -> bool:
     """Return whether dockerd gets an option on its command line, which its file must then not have."""
-    paths = [path for each in COMMAND_LINES for path in glob.glob(glob.escape(host.root) + each)]
-    return any(option.search(read_text(path)) for path in paths)
+    return any(option.search(read_text(host.path(path))) for path in matching(host, *COMMAND_LINES))
 
 
 def _write(host: Host, file: str, content: bytes, before: bytes | None) -> None:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Collection, Sequence
 from typing import Any, NamedTuple
 from urllib.parse import quote
@@ -15,7 +14,7 @@ from host_program.containers.registrar.forget import is_of_container
 from host_program.settings import Host
 from host_program.system.http import Address
 from host_program.system.output import PROGRAM, Failure, shorten, warn
-from host_program.system.process import timeout_factor
+from host_program.system.process import wait_until
 
 CATALOGUE_SECONDS = 30.0
 PAUSE = 0.1
@@ -98,15 +97,14 @@ def last_instances(node: Node, idents: Collection[str]) -> list[str]:
 
 def wait_for_catalogue(node: Node, idents: Collection[str], *, is_on: bool) -> None:
     """Wait until the catalogue has, or lacks, the maintenance of these services; an empty ID stands for the node."""
-    end = time.monotonic() + CATALOGUE_SECONDS * timeout_factor()
-    while True:
+
+    def is_shown() -> bool:
         # A container that has ended meanwhile takes its maintenance with it.
         at_agent = {each.service for each in maintenance.read(node.host, node.place)} if is_on else idents
         wanted = {maintenance.check_id(ident) for ident in idents if not ident or ident in at_agent}
         checks = node.ask(f"health/node/{quote(node.name, safe='')}")
         shown = wanted.intersection(each["CheckID"] for each in checks or ())
-        if checks is not None and shown == (wanted if is_on else set()):
-            return
-        if time.monotonic() > end:
-            raise Failure(f"the agent has the change, but the catalog and DNS do not yet; see {PROGRAM} check")
-        time.sleep(PAUSE)
+        return checks is not None and shown == (wanted if is_on else set())
+
+    if not wait_until(is_shown, CATALOGUE_SECONDS, PAUSE):
+        raise Failure(f"the agent has the change, but the catalog and DNS do not yet; see {PROGRAM} check")

@@ -9,7 +9,7 @@ from typing import Any
 
 from host_program.system import http
 from host_program.system.chroot import is_chroot
-from host_program.system.files import Prefixed
+from host_program.system.files import Prefixed, read_text
 from host_program.system.output import clean
 from host_program.system.process import TIMED_OUT, have, run
 from host_program.system.systemd import DOCKER, SNAP_DOCKER, Unit, show
@@ -17,6 +17,9 @@ from host_program.system.systemd import DOCKER, SNAP_DOCKER, Unit, show
 SECONDS = 5.0
 SOCKET = "/run/docker.sock"
 PODMAN_SOCKET = "/run/podman/podman.sock"
+DAEMON_JSON = "/etc/docker/daemon.json"
+# The snap of Docker reads another file, and its command cannot be called by a unit with a sandbox.
+SNAP_DAEMON_JSON = "/var/snap/docker/current/config/daemon.json"
 BRIDGE_NAME = "com.docker.network.bridge.name"
 AGENT_CONTAINER = "consul-docker-host-agent"
 REGISTRATOR_CONTAINER = "consul-docker-host-registrator"
@@ -98,3 +101,14 @@ def ask_socket(host: Prefixed, path: str, *, seconds: float, socket: str = SOCKE
         return json.loads(body) if status == http.OK else None
     except (OSError, ValueError, RecursionError):
         return None
+
+
+def has_live_restore(host: Prefixed, *, is_running: bool) -> bool:
+    """Return whether containers outlive Docker. A running one is asked, because its file may be newer than it is."""
+    info = ask_socket(host, "/info", seconds=3.0) if is_running else None
+    if isinstance(info, dict):
+        return info.get("LiveRestoreEnabled") is True
+    try:
+        return json.loads(read_text(host.path(DAEMON_JSON)))["live-restore"] is True
+    except (ValueError, KeyError, TypeError):
+        return False

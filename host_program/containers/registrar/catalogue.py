@@ -1,15 +1,20 @@
-"""What Consul's agent has of this host's containers: read it, and change what differs."""
+"""What Consul has of this host's containers: read it, and change what differs.
+
+Changes go to the agent. DNS answers from the cluster's catalog, which the agent may fail to fill, so reports read both.
+"""
 
 from __future__ import annotations
 
 import json
-from typing import Any, cast
+import os
+from collections.abc import Collection
+from typing import Any, NamedTuple
 from urllib.parse import quote
 
 from host_program.consul import account, api
-from host_program.consul.api import ask, fetch, read_token
-from host_program.containers.registrar import RefusedError, UnansweredError, synced
-from host_program.containers.registrar.contract import CHECKS, CLOSED, CONTAINER, Service, fold
+from host_program.consul.api import Answer, ask, fetch, read_token
+from host_program.containers.registrar import RefusedError, UnansweredError
+from host_program.containers.registrar.contract import CHECKS, CLOSED, CONTAINER, Entry, Service, fold
 from host_program.containers.registrar.forget import is_of_container
 from host_program.settings import Host
 from host_program.system.http import NOT_FOUND, OK, Address
@@ -28,12 +33,14 @@ RENEWAL = "docker-renewal"
 # The output of a HEALTHCHECK itself may have secrets.
 OUTPUTS = {"warning": "starting", "critical": "unhealthy, or still starting; see docker inspect on its host"}
 SEVERITY = ("", "passing", "warning", "critical")
-# What the agent lists of a service: its name, address, port, tags and metadata.
-Entry = tuple[object, ...]
+# The catalog needs a token that may read both the node and the service, which a registrar's may not.
+TOKENS = ("AGENT_TOKEN_FILE", "DNS_TOKEN_FILE", "REGISTRATOR_TOKEN_FILE")
+SYNCED_SECONDS = 2.0
+FAILING = ("critical", "warning")
 
 
-def _severity(check: dict[str, Any]) -> int:
-    return SEVERITY.index(check["Status"])
+class _UnchangedError(Exception):
+    """The agent has not taken the change of one service; the message says why."""
 
 
 class Catalogue:
@@ -88,17 +95,19 @@ class Catalogue:
         self._reaped = (self._reaped | failing).difference(services)
         self.services, self._foreign, self._refused, self.closed = {}, {}, {}, set()
         for ident, entry in services.items():
-            if isinstance(entry.get("Meta"), dict) and entry["Meta"].pop(CLOSED, None):
+            meta = entry["Meta"] if isinstance(entry.get("Meta"), dict) else {}
+            if meta.pop(CLOSED, None):
                 self.closed.add(ident)
-            values = (entry.get(key) for key in ("Service", "Address", "Port"))
-            value = (*values, tuple(entry.get("Tags") or ()), entry.get("Meta"))
+            tags = tuple(entry.get("Tags") or ())
+            value = Entry(entry.get("Service"), entry.get("Address"), entry.get("Port"), tags, meta)
             if is_of_container(ident, entry):
                 self.services[ident] = value
             else:
                 self._foreign[fold(ident)] = value
         self.health = {ident: str(check.get("Status")) for ident, check in checks.items()}
         self._owners = {fold(ident): fold(str(check.get("ServiceID"))) for ident, check in checks.items()}
-        by_severity = sorted((each for each in checks.values() if each.get("Status") in SEVERITY), key=_severity)
+        known = [each for each in checks.values() if each.get("Status") in SEVERITY]
+        by_severity = sorted(known, key=lambda each: SEVERITY.index(each["Status"]))
         self._worst = {fold(str(check.get("ServiceID"))): check for check in by_severity}
 
     def _follow_token(self) -> None:
@@ -107,9 +116,9 @@ class Catalogue:
         if token != self._token:
             self._token, self._current = token, set()
 
-    def read_synced(self) -> synced.Synced:
+    def read_synced(self) -> Synced:
         """Return what the cluster's catalogue has of the agent's services."""
-        return synced.read(self.host, self._place, self.services)
+        return _read_synced(self.host, self._place, self.services)
 
     def ask_servers(self, path: str) -> api.Answer:
         """Return the cluster's answer, if it comes soon."""
@@ -148,9 +157,13 @@ class Catalogue:
         def change(ident: str) -> None:
             if SILENT in refused.values():
                 return
-            reason = self._register(wanted[ident]) if ident in wanted else self._deregister(ident)
-            if reason:
-                refused[ident] = reason
+            try:
+                if ident in wanted:
+                    self._register(wanted[ident])
+                else:
+                    self._deregister(ident)
+            except _UnchangedError as error:
+                refused[ident] = str(error)
 
         # A change of the mark CLOSED is a renewal, and no fault that was corrected.
         self._current &= {ident for ident, each in wanted.items() if bool(each.closed) == (ident in self.closed)}
@@ -174,8 +187,7 @@ class Catalogue:
 
     def _is_of(self, ident: str, containers: dict[str, str]) -> bool:
         """Return whether a service belongs to one of the containers, by its mark or by Registrator's ID."""
-        meta = self.services[ident][-1]
-        mark = meta.get(CONTAINER) if isinstance(meta, dict) else None
+        mark = self.services[ident].meta.get(CONTAINER)
         return any(mark == each[:12] or f":{name}:" in ident for each, name in containers.items())
 
     def differences(self, wanted: dict[str, Service]) -> list[str]:
@@ -185,11 +197,11 @@ class Catalogue:
 
     def lists(self, service: Service) -> bool:
         """Return whether the agent has it by its name and address, whoever registered it."""
-        return self.services.get(service.ident, ())[:3] == service.entry[:3]
+        return self._entry(service)[:3] == service.entry[:3]
 
     def has_container_of(self, service: Service) -> bool:
         """Return whether the agent has a service with this ID for the same container."""
-        return self._marks(service)[0] == service.meta[CONTAINER]
+        return self._entry(service).meta.get(CONTAINER) == service.meta[CONTAINER]
 
     def has(self, service: Service) -> bool:
         """Return whether the agent has the service as it should be, with its health."""
@@ -198,20 +210,21 @@ class Catalogue:
         return is_healthy and is_same and not self._lacks_check(service)
 
     def _lacks_check(self, service: Service) -> bool:
-        """Return whether the agent has the service without its check, as after a restart: see stops.py."""
-        has_service = self._marks(service) == (service.meta[CONTAINER], service.meta.get(CHECKS))
-        return has_service and bool(service.checks) and service.own_check not in self.health
+        """Return whether the agent has the service without its check: see forget.suspend_checks."""
+        return self._has_marks(service) and bool(service.checks) and service.own_check not in self.health
 
-    def _marks(self, service: Service) -> tuple[object, object]:
-        """Return the marks of the container and of the checks with which the agent has the service."""
-        meta = self.services.get(service.ident, (None,))[-1]
-        return (meta.get(CONTAINER), meta.get(CHECKS)) if isinstance(meta, dict) else (None, None)
+    def _has_marks(self, service: Service) -> bool:
+        """Return whether the agent has the service for the same container, and with the same checks."""
+        return self.has_container_of(service) and self._entry(service).meta.get(CHECKS) == service.meta.get(CHECKS)
+
+    def _entry(self, service: Service) -> Entry:
+        return self.services.get(service.ident, Entry())
 
     def _with_their_tags(self, service: Service) -> Service:
         """Return the service with the tags that the agent has, if other programs may change them."""
         if not service.is_tagged_by_others or not self.has_container_of(service):
             return service
-        return service._replace(tags=cast("tuple[str, ...]", self.services[service.ident][3]))
+        return service._replace(tags=self._entry(service).tags)
 
     def conflict(self, service: Service) -> str:
         """Return why the service is not registered in place of another one; empty if there is none."""
@@ -223,17 +236,14 @@ class Catalogue:
             return "another service has a check with this ID"
         return ""
 
-    def _register(self, service: Service) -> str:
-        """Register a service, or change its health alone; return why the agent refuses that."""
+    def _register(self, service: Service) -> None:
+        """Register a service, or change its health alone."""
         service = self._with_their_tags(service)
-        reason = self.conflict(service)
-        if reason:
-            return reason
+        if reason := self.conflict(service):
+            raise _UnchangedError(reason)
         is_same = self.services.get(service.ident) == service.entry and not self._lacks_check(service)
         if not is_same or service.ident not in self._current:
-            reason = self._send(service)
-            if reason:
-                return reason
+            self._send(service)
             self.services[service.ident] = service.entry
             self._current.add(service.ident)
             self._reaped.discard(service.ident)
@@ -243,38 +253,30 @@ class Catalogue:
         if service.health:
             # A registration keeps the status of a check that exists.
             update = {"Status": service.health, "Output": OUTPUTS.get(service.health, "")}
-            reason = self._put(f"agent/check/update/{quote(service.health_check, safe='')}", update)
-            if reason:
-                return reason
+            self._put(f"agent/check/update/{quote(service.health_check, safe='')}", update)
             self.health[service.health_check] = service.health
-        return ""
 
-    def _send(self, service: Service) -> str:
-        """Send the definition of a service; return why the agent refuses it."""
+    def _send(self, service: Service) -> None:
+        """Send the definition of a service."""
         # Whatever its initial status is, a service stays out of DNS, or in it, until its check has run.
         status = "critical" if service.ident in self._reaped else "passing" if self._lacks_check(service) else ""
         if status:
             service = service._replace(checks=tuple({**check, "Status": status} for check in service.checks))
         definition = service.definition
         # Replacing the checks would also end a maintenance, and remove the checks that others have added.
-        is_same = self._marks(service) == (service.meta[CONTAINER], service.meta.get(CHECKS))
-        path = "agent/service/register" + ("" if is_same else "?replace-existing-checks=true")
+        path = "agent/service/register" + ("" if self._has_marks(service) else "?replace-existing-checks=true")
         if self._token and service.ident in self.services and service.ident not in self._current:
             # The agent would write an unchanged service or check only at its next full sync, a minute or more later.
             checks = [{**check, "Notes": RENEWAL} for check in definition["Checks"]]
-            reason = self._put(path, {**definition, "Meta": {**service.meta, RENEWAL: "true"}, "Checks": checks})
-            if reason:
-                return reason
-        return self._put(path, definition)
+            self._put(path, {**definition, "Meta": {**service.meta, RENEWAL: "true"}, "Checks": checks})
+        self._put(path, definition)
 
-    def _deregister(self, ident: str) -> str:
-        reason = self._put(f"agent/service/deregister/{quote(ident, safe='')}", None)
-        if not reason:
-            self.services.pop(ident, None)
-            self.closed.discard(ident)
-        return reason
+    def _deregister(self, ident: str) -> None:
+        self._put(f"agent/service/deregister/{quote(ident, safe='')}", None)
+        self.services.pop(ident, None)
+        self.closed.discard(ident)
 
-    def _put(self, path: str, value: Any) -> str:
+    def _put(self, path: str, value: Any) -> None:
         content = b"" if value is None else json.dumps(value).encode()
         status, body = fetch(
             self.host,
@@ -286,12 +288,11 @@ class Catalogue:
             at=self._endpoint,
             trusted=self._trusted,
         )
+        if not status:
+            raise _UnchangedError(SILENT)
         # A service that is not there needs no removal.
-        if status == NOT_FOUND and value is None:
-            return ""
-        if status in {0, OK}:
-            return "" if status else SILENT
-        return shorten(body.decode("utf-8", "replace")) or f"HTTP {status}"
+        if status != OK and not (status == NOT_FOUND and value is None):
+            raise _UnchangedError(shorten(body.decode("utf-8", "replace")) or f"HTTP {status}")
 
     def _ask(self, path: str) -> dict[str, Any]:
         answer = ask(self.host, path, token=self._token, seconds=SECONDS, at=self._place)
@@ -304,3 +305,62 @@ class Catalogue:
             raise UnansweredError(SILENT)
         # Whoever holds the port may answer anything.
         return {ident: entry for ident, entry in answer.value.items() if isinstance(entry, dict)}
+
+
+class Synced(NamedTuple):
+    """The containers' services in the catalogue, and the IDs of which it would show if it had them.
+
+    ``statuses`` are those of the checks there, by the IDs of their services (empty: of the node). A check with one of
+    the statuses ``hiding`` keeps a service out of DNS.
+    """
+
+    entries: dict[str, tuple[Any, ...]]
+    readable: frozenset[str]
+    statuses: dict[str, set[str]]
+    hiding: tuple[str, ...]
+
+    def has(self, service: Service) -> bool | None:
+        """Return whether the catalogue has the service by its name and address; None if that cannot be read."""
+        if service.ident in self.entries:
+            return self.entries[service.ident] == service.entry[:3]
+        return False if service.ident in self.readable else None
+
+    def status(self, service: Service, at_agent: str) -> str:
+        """Return the worst status that DNS goes by, or the one ``at_agent`` if the catalogue does not show it."""
+        if service.ident not in self.entries or not self.statuses:
+            return at_agent
+        statuses = self.statuses.get(service.ident, set()) | self.statuses.get("", set()).intersection(self.hiding)
+        return next((each for each in (*FAILING, "passing") if each in statuses), "")
+
+
+def _read_synced(host: Host, place: Address | None, idents: Collection[str]) -> Synced:
+    """Read the catalogue with one token after the other, until one may read the agent's services with these IDs."""
+    tokens = list(dict.fromkeys(read_token(host, key) for key in TOKENS))
+    answers = (ask(host, "agent/self", token=token, at=place) for token in tokens)
+    itself = next((each for each in answers if each.is_ok), Answer(0, None))
+    node = itself.text("Config", "NodeName") or host.values["NODE_NAME"] or os.uname().nodename
+    # Any server may answer, as for DNS.
+    path = f"node/{quote(node, safe='', errors='replace')}?stale"
+    statuses: dict[str, set[str]] = {}
+    entries: dict[str, tuple[Any, ...]] = {}
+    readable: set[str] = set()
+    for token in tokens:
+        answer = ask(host, f"catalog/{path}", token=token, seconds=SYNCED_SECONDS, at=place)
+        services = answer.pick("Services")
+        if not answer.is_ok and not answer.is_refused:
+            break
+        # Consul leaves out what a token may not read, without an error; so does the agent in its own list.
+        if not isinstance(services, dict):
+            continue
+        for ident, entry in services.items():
+            if isinstance(entry, dict) and is_of_container(ident, entry):
+                entries[ident] = tuple(entry.get(key) for key in ("Service", "Address", "Port"))
+        checks = ask(host, f"health/{path}", token=token, seconds=SYNCED_SECONDS, at=place).value if entries else None
+        for check in (Answer(OK, each) for each in (checks if isinstance(checks, list) else ())):
+            statuses.setdefault(check.text("ServiceID"), set()).add(check.text("Status"))
+        listed = ask(host, "agent/services", token=token, at=place).value
+        readable.update(listed if isinstance(listed, dict) else ())
+        if readable.issuperset(idents):
+            break
+    hiding = FAILING if itself.pick("DebugConfig", "DNSOnlyPassing") else FAILING[:1]
+    return Synced(entries, frozenset(readable), statuses, hiding)

@@ -25,16 +25,17 @@ KEYS = {
 
 
 def read_checks(
-    settings: dict[str, str], address: str, port: int, *, may_redirect: bool
-) -> tuple[list[dict[str, Any]], list[str]]:
-    """Return the check of a service at an address and port, if it has one, and what is wrong with its settings."""
-    reasons = [f"{_name(key)} is not run; use a HEALTHCHECK of the container" for key in SCRIPTS if settings.get(key)]
+    settings: dict[str, str], place: str, reasons: list[str], *, may_redirect: bool
+) -> list[dict[str, Any]]:
+    """Return the check of a service at ADDRESS:PORT, if it has one, and add what is wrong with its settings."""
     if settings.get("check") == "none":
-        return [], []
+        return []
+    scripts = [full_name(key) for key in SCRIPTS if settings.get(key)]
+    reasons += [f"{name} is not run; use a HEALTHCHECK of the container" for name in scripts]
     reasons += _surprises(settings)
-    check = _find(settings, join_port(address, port), reasons)
+    check = _find(settings, place, reasons)
     if not check:
-        return [], reasons
+        return []
     if "HTTP" in check and not may_redirect:
         check["DisableRedirects"] = True
     timings = {"check_deregister_after": "DeregisterCriticalServiceAfter"}
@@ -50,8 +51,8 @@ def read_checks(
     if status in STATUSES:
         check["Status"] = status
     elif status:
-        reasons.append(f"{_name('check_initial_status')} must be passing, warning or critical")
-    return [check], reasons
+        reasons.append(f"{full_name('check_initial_status')} must be passing, warning or critical")
+    return [check]
 
 
 def _surprises(settings: dict[str, str]) -> list[str]:
@@ -59,14 +60,9 @@ def _surprises(settings: dict[str, str]) -> list[str]:
     off = [key for key in SWITCHES if settings.get(key) and not _is_on(settings, key)]
     kinds = [key for key in KINDS if settings.get(key) and key not in off]
     return [
-        *(f"{_name(key)}={settings[key]} is off, although Registrator takes any value for on" for key in off),
-        *(f"{_name(key)} is not used: a service has one check, here {_name(kinds[0])}" for key in kinds[1:]),
+        *(f"{full_name(key)}={settings[key]} is off, although Registrator takes any value for on" for key in off),
+        *(f"{full_name(key)} is not used: a service has one check, here {full_name(kinds[0])}" for key in kinds[1:]),
     ]
-
-
-def join_port(address: str, port: int) -> str:
-    """Return an address with a port, as URLs write it."""
-    return f"[{address}]:{port}" if ":" in address else f"{address}:{port}"
 
 
 def _find(settings: dict[str, str], place: str, reasons: list[str]) -> dict[str, Any]:
@@ -99,9 +95,10 @@ def _is_valid(settings: dict[str, str], key: str, pattern: re.Pattern[str], want
     """Return whether the setting has a valid value; add the reason if it has another one."""
     value = settings.get(key, "")
     if value and not pattern.fullmatch(value):
-        reasons.append(f"{_name(key)} must be {wanted}")
+        reasons.append(f"{full_name(key)} must be {wanted}")
     return bool(value and pattern.fullmatch(value))
 
 
-def _name(key: str) -> str:
+def full_name(key: str) -> str:
+    """Return a key as its user has written it."""
     return f"SERVICE_{key.upper()}"

@@ -8,29 +8,19 @@ from __future__ import annotations
 import json
 import re
 import zlib
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
+from types import MappingProxyType
 from typing import Any, NamedTuple, cast
 
-from host_program.containers.registrar.checks import OFF, STATUSES, read_checks
-from host_program.containers.registrar.keys import (
-    bare,
-    for_port,
-    full_name,
-    image_name,
-    is_private,
-    read_labels,
-    read_public,
-    read_settings,
-    unknown_checks,
-    withhold,
-    without_port,
-)
+from host_program.containers.registrar import keys
+from host_program.containers.registrar.checks import OFF, STATUSES, full_name, read_checks
 from host_program.containers.registrar.labels import Tags, of_ignored, of_published
 from host_program.containers.registrar.options import Publisher
 from host_program.containers.registrar.ports import Port, explain, find_ports, own_address
 from host_program.containers.registrar.template import UNFILLED, Templates
-from host_program.containers.registrar.traefik.origin import normalize
+from host_program.containers.registrar.traefik import normalize
 from host_program.settings import is_address
+from host_program.system.http import with_port
 
 # The mark of a service whose container does not listen: see readiness.py.
 CLOSED = "docker-port-closed"
@@ -65,6 +55,16 @@ DNS_LABEL = re.compile("[A-Za-z0-9_-]{1,63}")
 TAG_SEPARATOR = re.compile(r"(?<!\\),|\n")
 # A port to publish, with its settings and the suffixes of its names.
 Chosen = tuple[Port, dict[str, str], dict[str, str]]
+
+
+class Entry(NamedTuple):
+    """What the agent lists of a service."""
+
+    name: object = None
+    address: object = None
+    port: object = None
+    tags: tuple[str, ...] = ()
+    meta: Mapping[str, str] = MappingProxyType({})
 
 
 class Service(NamedTuple):
@@ -112,9 +112,9 @@ class Service(NamedTuple):
         return self.ident.endswith(f":{CARRIER}") and self.name.endswith(f"-{CARRIER}")
 
     @property
-    def entry(self) -> tuple[object, ...]:
+    def entry(self) -> Entry:
         """What the agent lists of it."""
-        return self.name, self.address, self.port, self.tags, self.meta
+        return Entry(self.name, self.address, self.port, self.tags, self.meta)
 
     @property
     def definition(self) -> dict[str, Any]:
@@ -161,16 +161,16 @@ def describe(container: dict[str, Any], publisher: Publisher, owner: dict[str, A
         return Published()
     if state.get("Paused"):
         return Published(reasons=("is paused",))
-    settings, labels = read_settings(container), read_labels(container)
+    settings, labels = keys.read_settings(container), keys.read_labels(container)
     if NOMAD in labels or not _is_chosen(labels, publisher.labels):
         return Published()
     if len(settings) > SETTINGS_LIMIT:
         return Published(reasons=(f"is not published: more than {SETTINGS_LIMIT} variables and labels are SERVICE_*",))
-    misspelt = unknown_checks(settings)
-    public = settings if publisher.has_all_variables else read_public(container)
-    settings, withheld = withhold(settings, public)
+    misspelt = keys.unknown_checks(settings)
+    public = settings if publisher.has_all_variables else keys.read_public(container)
+    settings, withheld = keys.withhold(settings, public)
     templates = Templates(container, has_all_variables=publisher.has_all_variables)
-    source = Source(container, publisher, labels, templates, frozenset((bare(key), public[key]) for key in public))
+    source = Source(container, publisher, labels, templates, frozenset((keys.bare(key), public[key]) for key in public))
     ports = find_ports(container, settings, publisher)
     reasons: list[str] = []
     chosen = list(_choose(publisher, ports, settings, reasons))
@@ -179,7 +179,7 @@ def describe(container: dict[str, Any], publisher: Publisher, owner: dict[str, A
     tags = of_ignored(container, publisher) if is_ignored else of_published(container, owner, publisher, ports, used)
     services = _publish(source, chosen, tags, reasons)
     if services:
-        unused = without_port(settings, (port[:2] for port in ports[:PORTS_LIMIT]))
+        unused = keys.without_port(settings, (port[:2] for port in ports[:PORTS_LIMIT]))
         reasons += [f"{name} has no effect: the container publishes no such port of its own" for name in unused]
     is_explained = bool(services) or not is_ignored
     if tags.port and tags.port not in used:
@@ -201,10 +201,9 @@ def _carrier(
 ) -> list[Service]:
     """Return a service for Traefik's tags alone. It has a name of its own, so that no look-up of another finds it."""
     port = cast("Port", tags.port)
-    name = settings.get("name") or _compose_name(source) or _default_name(source.container)
+    name = settings.get("name") or _default_name(source)
     own = {key: value for key, value in settings.items() if key in {"check", "check_starting"}}
-    service, faults = _service(source, port, own, f"{name}-{CARRIER}")
-    reasons += faults
+    service = _service(source, port, own, f"{name}-{CARRIER}", reasons)
     if service is None:
         return []
     if len(json.dumps(tags.traefik)) > SIZE_LIMIT:
@@ -225,7 +224,8 @@ def _publish(source: Source, chosen: list[Chosen], tags: Tags, reasons: list[str
         if own.get("id") and owners[fold(own["id"])] != port:
             own["id"] += _port_part(port)
             reasons.append(f"SERVICE_ID is the same for several ports, so port {port.number} has the ID {own['id']}")
-        named, faults = _services(source, port, own, suffixes)
+        faults: list[str] = []
+        named = _services(source, port, own, suffixes, faults)
         # Traefik drops a router that two services define.
         added = [tags.traefik if port == tags.port and not at else tags.unrouted for at in range(len(named))]
         named = [each._replace(tags=(*each.tags, *tags.common, *more)) for each, more in zip(named, added)]
@@ -245,7 +245,7 @@ def _choose(publisher: Publisher, ports: list[Port], settings: dict[str, str], r
         if position * len(settings) > PORTS_LIMIT * SETTINGS_LIMIT:
             reasons.insert(0, f"port {port.number} and those after it are not published: they are too many")
             return
-        common, special = for_port(settings, port.number, port.protocol)
+        common, special = keys.for_port(settings, port.number, port.protocol)
         own = {**common, **special}
         if own.get("ignore"):
             if own["ignore"].lower() in OFF:
@@ -280,13 +280,13 @@ def _is_chosen(labels: dict[str, str], wanted: tuple[str, ...]) -> bool:
 
 
 def _services(
-    source: Source, port: Port, own: dict[str, str], suffixes: dict[str, str]
-) -> tuple[list[Service], list[str]]:
-    """Return the services of a port, one for each of its names, and what is wrong with its settings."""
-    name = (own.get("name") or _compose_name(source) or _default_name(source.container)) + suffixes["name"]
-    first, reasons = _service(source, port, own, name)
+    source: Source, port: Port, own: dict[str, str], suffixes: dict[str, str], reasons: list[str]
+) -> list[Service]:
+    """Return the services of a port, one for each of its names, and add what is wrong with its settings."""
+    name = (own.get("name") or _default_name(source)) + suffixes["name"]
+    first = _service(source, port, own, name, reasons)
     if first is None:
-        return [], reasons
+        return []
     names = [f"{each}{suffixes['also']}" for each in _split(own.get("also", ""))]
     faults = {name: _name_fault(name, "SERVICE_ALSO") for name in names if name != first.name}
     # No container's name has a colon, so no other service has these IDs.
@@ -300,24 +300,24 @@ def _services(
         for each in (first, *others)
         if not each.has_dns_name
     ]
-    return [first, *others], [*reasons, *filter(None, faults.values())]
+    reasons += filter(None, faults.values())
+    return [first, *others]
 
 
-def _service(source: Source, port: Port, own: dict[str, str], name: str) -> tuple[Service | None, list[str]]:
-    """Return the service of a port by its own settings, and what is wrong with them."""
+def _service(source: Source, port: Port, own: dict[str, str], name: str, reasons: list[str]) -> Service | None:
+    """Return the service of a port by its own settings, and add what is wrong with them."""
     container, publisher = source.container, source.publisher
-    default = f"{publisher.name}:{str(container.get('Name') or '').lstrip('/')}{_port_part(port)}"
+    default = f"{publisher.name}:{keys.name_of(container)}{_port_part(port)}"
     ident = own.get("id") or default
     fault = _name_fault(name, "SERVICE_NAME") or _name_fault(ident, "SERVICE_ID")
     if ident != default and fold(ident).startswith(fold(f"{publisher.name}:")):
         fault = "SERVICE_ID must not begin with this host's name, as the IDs of other containers do"
     if fault:
-        return None, [f"port {port.number} is not published: {fault}"]
-    reasons: list[str] = []
+        reasons.append(f"port {port.number} is not published: {fault}")
+        return None
     address = _address(source, port, own, reasons)
     tags = [*_tags(source, own, reasons), *(["udp"] if port.protocol == "udp" else [])]
-    checks, faults = read_checks(own, address, port.outside, may_redirect=publisher.may_redirect)
-    reasons += faults
+    checks = read_checks(own, with_port(address, port.outside), reasons, may_redirect=publisher.may_redirect)
     meta = _meta(source, own, reasons)
     status = str((((container.get("State") or {}).get("Health")) or {}).get("Status") or "")
     health = _health(publisher, status, own, reasons)
@@ -328,7 +328,7 @@ def _service(source: Source, port: Port, own: dict[str, str], name: str) -> tupl
         is_named=bool(own.get("name")),
         tcp_port=port.number * (port.protocol == "tcp"),
         is_tagged_by_others=own.get("enable_tag_override") == "true",
-    ), reasons
+    )
 
 
 def _health(publisher: Publisher, status: str, own: dict[str, str], reasons: list[str]) -> str:
@@ -374,7 +374,7 @@ def _meta(source: Source, own: dict[str, str], reasons: list[str]) -> dict[str, 
     labels = source.labels
     groups = {key: labels[name] for key, names in GROUPS.items() for name in names if labels.get(name)}
     pairs = (pair for pair in own.items() if pair in source.public)
-    public = {key: value for key, value in pairs if key not in NOT_META and not is_private(key, value)}
+    public = {key: value for key, value in pairs if key not in NOT_META and not keys.is_private(key, value)}
     meta = {**groups, **public}
     wrong = {key for key, value in meta.items() if not is_meta(key, value)}
     reasons += [
@@ -404,17 +404,13 @@ def fold(ident: str) -> str:
     return "".join(character.lower()[0] for character in ident)
 
 
-def _compose_name(source: Source) -> str:
-    """Return the name of a container of Compose by -name-from; empty if that of its image applies."""
-    keys = source.publisher.name_from.split("-")
-    parts = [source.labels.get(f"com.docker.compose.{key}", "") for key in keys if key != "image"]
+def _default_name(source: Source) -> str:
+    """Return the name by -name-from, or else by the image; an image that was given by its ID has none."""
+    labels = [f"com.docker.compose.{key}" for key in source.publisher.name_from.split("-") if key != "image"]
+    parts = [source.labels.get(label, "") for label in labels]
     # Compose allows a dot, before which Consul's DNS expects a tag.
-    return "-".join(parts).replace(".", "-") if all(parts) else ""
-
-
-def _default_name(container: dict[str, Any]) -> str:
-    """Return the last part of the image's name; an image that was given by its ID has none, so the container's."""
-    return image_name(container) or str(container.get("Name") or "").lstrip("/")
+    of_compose = "-".join(parts).replace(".", "-") if all(parts) else ""
+    return of_compose or keys.image_name(source.container) or keys.name_of(source.container)
 
 
 def _split(text: str) -> list[str]:

@@ -22,7 +22,6 @@ from host_program.system.output import shorten
 from host_program.system.process import have
 from host_program.system.threads import for_each
 
-SOCKETS = (SOCKET, PODMAN_SOCKET)
 SECONDS = 5.0
 ANSWER_LIMIT = 16 * 1024 * 1024
 AT_ONCE = 8
@@ -73,7 +72,7 @@ def find_socket(host: Host) -> str:
 
     Docker's socket is missing while Docker restarts, and Podman then knows none of its containers.
     """
-    docker, podman = (host.path(place) for place in SOCKETS)
+    docker, podman = host.path(SOCKET), host.path(PODMAN_SOCKET)
     return podman if os.path.exists(podman) and not os.path.exists(docker) and not have("docker") else docker
 
 
@@ -84,7 +83,7 @@ def is_stopped(host: Host) -> bool:
 
 def lacks_socket(host: Host) -> bool:
     """Return whether only Podman is installed and does not serve its API, which Fedora leaves to the administrator."""
-    return have("podman") and not have("docker") and not os.path.exists(host.path(SOCKETS[1]))
+    return have("podman") and not have("docker") and not os.path.exists(host.path(PODMAN_SOCKET))
 
 
 def running(host: Host) -> dict[str, Listed]:

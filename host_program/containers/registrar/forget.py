@@ -1,4 +1,7 @@
-"""Deregister Registrator's services from the local agent, which keeps them when Registrator exits."""
+"""Take the containers' services out of the local agent, which keeps them when the registrar or its host stops.
+
+The command `forget` does so on request, and the script `before-stop` before the host, Docker or Consul stops.
+"""
 
 from __future__ import annotations
 
@@ -13,8 +16,9 @@ from host_program.consul import account, api
 from host_program.consul.api import ask, read_token
 from host_program.containers.registrar.contract import CONTAINER
 from host_program.settings import Host
+from host_program.system import docker, systemd
 from host_program.system.http import Address
-from host_program.system.output import Failure
+from host_program.system.output import Failure, say, warn
 from host_program.system.process_table import other_registrars
 from host_program.system.threads import for_each
 
@@ -84,10 +88,10 @@ def host_name(idents: Iterable[str]) -> str:
 
 def deregister(host: Host, names: list[str], token: str, place: Address | None) -> None:
     """Remove the services from the agent; return when all requests are answered or have timed out."""
-    put_each(host, [f"agent/service/deregister/{quote(name, safe='')}" for name in names], token, place, SECONDS)
+    _put_each(host, [f"agent/service/deregister/{quote(name, safe='')}" for name in names], token, place, SECONDS)
 
 
-def put_each(host: Host, paths: list[str], token: str, place: Address | None, seconds: float) -> None:
+def _put_each(host: Host, paths: list[str], token: str, place: Address | None, seconds: float) -> None:
     """Send many requests without content to the agent; return when all are answered, or after so many seconds."""
     trusted = account.trusted(host) if token and paths else frozenset[int]()
     for_each(
@@ -96,3 +100,39 @@ def put_each(host: Host, paths: list[str], token: str, place: Address | None, se
         at_once=AT_ONCE,
         seconds=seconds,
     )
+
+
+def withdraw(host: Host, arguments: list[str]) -> int:
+    """Deregister the services unless they outlive the event of Docker that is given, and print the seconds to wait."""
+    if is_left_to_another(host):
+        return 0
+    if arguments and docker.has_live_restore(host, is_running=arguments != ["--docker-ended"]):
+        # A check would fail while Docker sets up the ports again, and stay critical for its whole interval.
+        return 0 if arguments == ["--docker-stops"] else suspend_checks(host, [])
+    token, place = token_of(host), api.find(host)
+    if place and (names := registered(host, token, place)):
+        deregister(host, names, token, place)
+        warn(f"services withdrawn from DNS: {len(names)}; consumers get {host.values['DRAIN_SECONDS']} s")
+        if not host.root:
+            # Docker's own timeout is 90 s, and 45 s on Fedora.
+            systemd.extend_stop(systemd.DOCKER, int(host.values["DRAIN_SECONDS"]) + 10)
+        say(host.values["DRAIN_SECONDS"])
+    return 0
+
+
+def suspend_checks(host: Host, arguments: list[str]) -> int:
+    """Remove the checks that Consul runs and that keep no service out of DNS; the registrar adds them again.
+
+    A restarted Consul calls such a check critical until it has run, which takes up to its interval.
+    """
+    del arguments
+    if host.values["REGISTRATOR_ENGINE"] != "native":
+        return 0
+    token, place = token_of(host), api.find(host)
+    checks = api.ask(host, "agent/checks", token=token, at=place)
+    own = (f"service:{name}" for name in registered(host, token, place, is_marked=True))
+    polled = (ident for ident in own if checks.text(ident, "Type") in {"http", "tcp", "grpc"})
+    passing = [ident for ident in polled if checks.text(ident, "Status") != "critical"]
+    paths = [f"agent/check/deregister/{quote(ident, safe='')}" for ident in passing]
+    _put_each(host, paths, token, place, api.SECONDS)
+    return 0

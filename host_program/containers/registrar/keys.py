@@ -8,6 +8,7 @@ from collections.abc import Iterable
 from typing import Any
 
 from host_program.containers.registrar.checks import KEYS as CHECK_KEYS
+from host_program.containers.registrar.checks import full_name
 
 PREFIX = "SERVICE_"
 # Keys with a meaning of their own. Many applications have other variables SERVICE_* that are not meant for a registrar.
@@ -57,10 +58,20 @@ def read_labels(container: dict[str, Any]) -> dict[str, str]:
     return {str(name): str(value) for name, value in labels.items()}
 
 
-def read_variables(container: dict[str, Any]) -> dict[str, str]:
+def _read_variables(container: dict[str, Any]) -> dict[str, str]:
     """Return the container's environment variables."""
     lines = (str(line).partition("=") for line in (container.get("Config") or {}).get("Env") or ())
     return {name: value for name, sign, value in lines if sign}
+
+
+def name_of(container: dict[str, Any]) -> str:
+    """Return the container's name."""
+    return str(container.get("Name") or "").lstrip("/")
+
+
+def started_at(container: dict[str, Any]) -> str:
+    """Return when the container's present run began, as Docker writes it."""
+    return str((container.get("State") or {}).get("StartedAt") or "")
 
 
 def image_name(container: dict[str, Any]) -> str:
@@ -76,7 +87,7 @@ def _keyed(pairs: dict[str, str]) -> dict[str, str]:
 
 def read_settings(container: dict[str, Any]) -> dict[str, str]:
     """Return the variables and labels SERVICE_*, by their keys in lower case; even an empty label overrides."""
-    return {**_keyed(read_variables(container)), **_keyed(read_labels(container))}
+    return {**_keyed(_read_variables(container)), **_keyed(read_labels(container))}
 
 
 def bare(key: str) -> str:
@@ -106,7 +117,7 @@ def _is_unknown_check(key: str) -> bool:
 
 def read_public(container: dict[str, Any]) -> dict[str, str]:
     """Return the settings that may become metadata: the labels, and the variables SERVICE_META_*."""
-    variables = _keyed(read_variables(container))
+    variables = _keyed(_read_variables(container))
     explicit = {key: value for key, value in variables.items() if bare(key).startswith(EXPLICIT)}
     return {**explicit, **_keyed(read_labels(container))}
 
@@ -134,11 +145,6 @@ def unknown_checks(settings: dict[str, str]) -> list[str]:
         f"{name} is not a known key, and adds {effect}; see man consul-docker-host-labels"
         for name, effect in effects.items()
     ]
-
-
-def full_name(key: str) -> str:
-    """Return a key as its user has written it."""
-    return f"{PREFIX}{key.upper()}"
 
 
 def _is_for(match: re.Match[str], port: int, protocol: str) -> bool:

@@ -6,19 +6,19 @@ import re
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 
+from host_program.containers.registrar import traefik
 from host_program.containers.registrar.keys import is_secret, read_labels
 from host_program.containers.registrar.options import OFF, ON, Publisher
 from host_program.containers.registrar.ports import Port
-from host_program.containers.registrar.traefik import guards, objects
-from host_program.containers.registrar.traefik.objects import (
+from host_program.containers.registrar.traefik import (
     DISABLED,
     DOCKER_PROVIDER,
     ENABLED,
     PROVIDER,
     REFERENCES,
+    Origin,
+    Servers,
 )
-from host_program.containers.registrar.traefik.origin import Origin, is_traefik, of_server, of_traefik
-from host_program.containers.registrar.traefik.servers import Servers
 from host_program.settings import SET
 
 TRAEFIK = "traefik."
@@ -63,7 +63,7 @@ def of_published(
     if not ports and labels.get("com.docker.compose.oneoff") == "True":
         return Tags()
     ignored = [port for port in ports if not port.reason and port not in used]
-    origin = of_server(container, owner, publisher, ignored) if is_for_traefik(labels) else None
+    origin = traefik.of_server(container, owner, publisher, ignored) if is_for_traefik(labels) else None
     return translate(labels, publisher.tag_labels, used, origin)
 
 
@@ -72,8 +72,8 @@ def of_ignored(container: dict[str, Any], publisher: Publisher) -> Tags:
     labels = read_labels(container)
     if not is_for_traefik(labels):
         return Tags()
-    if is_traefik(container):
-        return translate(labels, publisher.tag_labels, (), of_traefik(container))
+    if traefik.is_traefik(container):
+        return translate(labels, publisher.tag_labels, (), traefik.of_traefik(container))
     is_passed = bool(translate(labels, publisher.tag_labels, ()).unrouted)
     return Tags(reasons=(IGNORED,) if is_passed else ())
 
@@ -107,7 +107,7 @@ def translate(
         port, own = Servers(own, ports, origin, reasons).translate()
         if own and _enable(labels) is None:
             reasons.append(f"Traefik ignores it with exposedByDefault=false: add the label {ENABLED}")
-        written = tuple(_tag(name, value) for name, value in guards.add(own, reasons).items())
+        written = tuple(_tag(name, value) for name, value in traefik.add_guards(own, reasons).items())
         is_default = own and _has_default_rule(own) and not origin.is_traefik
         tags = tags._replace(traefik=written, port=port, default_name=origin.name if is_default else "")
     return tags._replace(reasons=tuple(reasons))
@@ -138,9 +138,9 @@ def _tag(name: str, value: str) -> str:
 
 
 def _has_default_rule(labels: dict[str, str]) -> bool:
-    defined = objects.read(labels)
-    routers = objects.select(defined, "http", "routers").values()
-    return objects.has_default_router(defined) or any(not options.get("rule") for options in routers)
+    defined = traefik.read_objects(labels)
+    routers = traefik.select(defined, "http", "routers").values()
+    return traefik.has_default_router(defined) or any(not options.get("rule") for options in routers)
 
 
 def _listed(names: list[str]) -> str:
@@ -166,7 +166,7 @@ def _without_secrets(labels: dict[str, str], reasons: list[str]) -> dict[str, st
     withheld = set()
     for name, value in labels.items():
         if fault := _fault(name, value):
-            key = objects.split(name)[0]
+            key = traefik.split_label(name)[0]
             if key.kind != "middlewares":
                 reasons.append(
                     f"no label is passed to Traefik, because of {name}: {fault}; move it to a file of Traefik"
@@ -176,4 +176,4 @@ def _without_secrets(labels: dict[str, str], reasons: list[str]) -> dict[str, st
                 remedy = f"define it in a file of Traefik, and call it {key.name}@file"
                 reasons.append(f"the middleware {key.name} is withheld, and its routers are off: {fault}; {remedy}")
             withheld.add(key)
-    return {name: value for name, value in labels.items() if objects.split(name)[0] not in withheld}
+    return {name: value for name, value in labels.items() if traefik.split_label(name)[0] not in withheld}

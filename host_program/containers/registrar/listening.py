@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any
 
-from host_program.containers.registrar.ports import split_ports
+from host_program.containers.registrar.ports import read_bindings, split_ports
 from host_program.settings import Host
 from host_program.system import sockets
 from host_program.system.files import read_text
@@ -25,7 +25,7 @@ def count_sockets(host: Host, process: int) -> str:
 
 def published_ports(container: dict[str, Any]) -> list[int]:
     """Return the TCP ports of a container that are published."""
-    bindings = (container.get("NetworkSettings") or {}).get("Ports") or {}
+    bindings = read_bindings(container)
     return [port for port, kind in split_ports(name for name in bindings if bindings[name]) if kind == "tcp"]
 
 
@@ -50,4 +50,4 @@ def closed_ports(host: Host, container: dict[str, Any], wanted: Iterable[int]) -
 
 
 def _is_loopback(address: str) -> bool:
-    return address == "::1" or address.removeprefix("::ffff:").startswith("127.")
+    return address == "::1" or address.startswith("127.")

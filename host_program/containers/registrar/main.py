@@ -12,14 +12,11 @@ from typing import Any, NamedTuple
 from host_program.containers.registrar import UnansweredError, engine, forget, held, metrics, options, signals
 from host_program.containers.registrar.catalogue import Catalogue
 from host_program.containers.registrar.contract import Published, Service, describe, fold
-from host_program.containers.registrar.keys import read_labels
+from host_program.containers.registrar.keys import name_of, read_labels, started_at
 from host_program.containers.registrar.labels import is_for_traefik
 from host_program.containers.registrar.metrics import Metrics
-from host_program.containers.registrar.options import read_options
-from host_program.containers.registrar.peers import Peers
 from host_program.containers.registrar.ports import network_owner
-from host_program.containers.registrar.readiness import POLL, Readiness, mark_closed
-from host_program.containers.registrar.stopping import Stopping
+from host_program.containers.registrar.readiness import POLL, Peers, Readiness, mark_closed
 from host_program.settings import Host
 from host_program.system.output import say, shorten
 from host_program.system.sockets import is_local
@@ -99,10 +96,10 @@ class Registrar:
         self._is_report = is_report
         self.seen: dict[str, Seen] = {}
         self.catalogue = Catalogue(host)
-        self._publisher = read_options(host)
+        self._publisher = options.read_options(host)
         self._has_fixed_address = bool(self._publisher.address)
         self._asked_at = 0.0
-        self._stopping = Stopping(host)
+        self._stopping = signals.Stopping(host)
         self._readiness = Readiness(self.catalogue)
         # The containers that are routed at the ports of others, with the IDs of those.
         self._owners: dict[str, str] = {}
@@ -255,7 +252,7 @@ class Registrar:
     ) -> None:
         """Note what a container publishes: nothing from the request to stop on, for as long as a stop takes."""
         state = container.get("State") or {}
-        started = str(state.get("StartedAt") or "")
+        started = started_at(container)
         if event and engine.is_stop(container, event):
             self._stopping.add(ident, container)
         is_stopping = self._stopping.has(ident, container)
@@ -272,11 +269,9 @@ class Registrar:
             published = self._readiness.review(ident, container, published, peers, is_restarted=is_restarted)
             published = mark_closed(self.host, container, published) if self._is_report else published
         # Without a line, the next look at everything looks at it again: the list may be older than this.
-        is_settled = (
-            state.get("Running") and not is_stopping and not state.get("Restarting") and not state.get("Paused")
-        )
-        name = str(container.get("Name") or "").lstrip("/")
-        self.seen[ident] = Seen(line if is_settled and ident not in self._owners else "", name, started, published)
+        is_running = state.get("Running") and not state.get("Restarting") and not state.get("Paused")
+        is_settled = is_running and not is_stopping and ident not in self._owners
+        self.seen[ident] = Seen(line if is_settled else "", name_of(container), started, published)
 
     def _owner(self, ident: str, container: dict[str, Any]) -> dict[str, Any] | None:
         """Return the running container whose network it uses, if Traefik is to reach it there."""
@@ -380,13 +375,11 @@ def main(host: Host, arguments: list[str]) -> int:
 def _listen(host: Host, hints: Hints) -> None:
     """Pass events on as hints; what happens between two streams is found by a look at everything."""
     while True:
-        try:
+        with contextlib.suppress(OSError):
             for event in engine.events(host):
                 if event.ident:
                     hints.add(event)
                     signals.note(host, event)
                 else:
                     hints.add_everything()
-        except OSError:
-            pass
         time.sleep(AGAIN)

@@ -34,9 +34,9 @@ class Port(NamedTuple):
 
 def find_ports(container: dict[str, Any], settings: dict[str, str], publisher: Publisher) -> list[Port]:
     """Return the container's ports that others may reach, in their order."""
-    bindings = _bindings(container)
+    bindings = read_bindings(container)
     exposed = split_ports(_exposed(container, settings))
-    chosen, mode = settings.get("network", ""), _mode(container)
+    chosen, mode = settings.get("network", ""), network_mode(container)
     if mode == "host":
         # Docker ignores --publish here, but it tells where the program listens, which may not be the image's default.
         given = split_ports([*(container["HostConfig"].get("PortBindings") or ()), *_named(settings)])
@@ -61,7 +61,7 @@ def find_ports(container: dict[str, Any], settings: dict[str, str], publisher: P
 
 def explain(container: dict[str, Any], settings: dict[str, str], *, has_ports: bool) -> Iterator[str]:
     """Yield why ports are not found that Registrator would register, or that the container has a name for."""
-    bindings, exposed, mode = _bindings(container), _exposed(container, settings), _mode(container)
+    bindings, exposed, mode = read_bindings(container), _exposed(container, settings), network_mode(container)
     for name in dict.fromkeys([*exposed, *bindings]):
         if name and not split_ports([name]):
             yield f"port {name} is not published: it must be one port of TCP or UDP, such as 80 or 53/udp"
@@ -83,19 +83,26 @@ def explain(container: dict[str, Any], settings: dict[str, str], *, has_ports: b
 
 def network_owner(container: dict[str, Any]) -> str:
     """Return the ID of the container whose network it uses; empty if it has its own, or the host's."""
-    mode = _mode(container)
+    mode = network_mode(container)
     return mode[len(SHARED) :] if mode.startswith(SHARED) else ""
 
 
 def open_address(container: dict[str, Any], settings: dict[str, str], publisher: Publisher) -> str:
     """Return the address at which others reach every port of a container; empty if they reach only published ones."""
     chosen = settings.get("network", "")
-    if _mode(container) == "host":
+    if network_mode(container) == "host":
         return publisher.address
     return own_address(container, chosen) if chosen or publisher.is_internal else ""
 
 
-def _bindings(container: dict[str, Any]) -> dict[str, Any]:
+def read_networks(container: dict[str, Any]) -> dict[str, dict[str, Any]]:
+    """Return the container's settings in each of its networks."""
+    networks = (container.get("NetworkSettings") or {}).get("Networks") or {}
+    return {name: each or {} for name, each in networks.items()}
+
+
+def read_bindings(container: dict[str, Any]) -> dict[str, Any]:
+    """Return the host's addresses and ports for each port of the container, such as 80/tcp."""
     return (container.get("NetworkSettings") or {}).get("Ports") or {}
 
 
@@ -107,7 +114,8 @@ def _named(settings: dict[str, str]) -> list[str]:
     return [name.strip() for name in settings.get("ports", "").split(",") if name.strip()]
 
 
-def _mode(container: dict[str, Any]) -> str:
+def network_mode(container: dict[str, Any]) -> str:
+    """Return the argument of --network, such as host or container:ID."""
     return str((container.get("HostConfig") or {}).get("NetworkMode") or "")
 
 
@@ -120,7 +128,7 @@ def split_ports(names: Iterable[str]) -> set[tuple[int, str]]:
 
 def own_address(container: dict[str, Any], chosen: str) -> str:
     """Return the container's address in a network; without a name, in Docker's default one, or else in the first."""
-    networks = (container.get("NetworkSettings") or {}).get("Networks") or {}
+    networks = read_networks(container)
     named = [networks.get(chosen)] if chosen else [networks.get("bridge"), *networks.values()]
     return next((each["IPAddress"] for each in named if each and each.get("IPAddress")), "")
 
@@ -145,8 +153,7 @@ def _outside(
 
 def _is_inner(address: str, container: dict[str, Any], publisher: Publisher) -> bool:
     """Return whether an address of the host is the package's own, or that of a container engine's bridge."""
-    networks = ((container.get("NetworkSettings") or {}).get("Networks") or {}).values()
-    gateways = (each.get(key) for each in networks if each for key in ("Gateway", "IPv6Gateway"))
+    gateways = (each.get(key) for each in read_networks(container).values() for key in ("Gateway", "IPv6Gateway"))
     if address in {publisher.guarded_address, *gateways}:
         return True
     if ":" in address:

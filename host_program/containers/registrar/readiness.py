@@ -9,12 +9,15 @@ from __future__ import annotations
 import time
 from collections.abc import Container
 from typing import Any, NamedTuple
+from urllib.parse import quote
 
+from host_program.consul.api import Answer
 from host_program.containers.registrar import engine, listening
 from host_program.containers.registrar.catalogue import Catalogue
-from host_program.containers.registrar.contract import Published
-from host_program.containers.registrar.peers import Peers
+from host_program.containers.registrar.contract import CLOSED, CONTAINER, Published, Service, fold
+from host_program.containers.registrar.keys import started_at
 from host_program.settings import Host
+from host_program.system.http import SERVER_ERROR
 
 GRACE_SECONDS = 10.0
 # How often the sockets of a container are counted while it is expected to listen soon (s).
@@ -23,6 +26,10 @@ POLL = 0.1
 START_SECONDS = 120.0
 # How often the other instances are read again for a port that is held back (s).
 AGAIN = 2.0
+
+SERVES, UNKNOWN = "another instance serves", "the cluster does not say whether another instance serves"
+# With more containers than this, the list of all names comes first, and spares the requests for new ones.
+FEW = 2
 
 
 class _Pending(NamedTuple):
@@ -56,7 +63,7 @@ class Readiness:
         has = self._catalogue.has_container_of
         new = [each for each in published.services if each.ident in ports and (is_restarted or not has(each))]
         causes = {each.ident: cause for each in new if (cause := peers.cause_to_wait(each))}
-        age = age_of(container["State"].get("StartedAt") or "")
+        age = age_of(started_at(container))
         is_late = age >= GRACE_SECONDS
         is_probed = bool(causes) or (is_late and (was_pending or not self._catalogue.closed.isdisjoint(ports)))
         closed = listening.closed_ports(self._host, container, ports.values()) if is_probed else {}
@@ -104,7 +111,7 @@ class Readiness:
 def mark_closed(host: Host, container: dict[str, Any], published: Published) -> Published:
     """Mark every closed port for a report, also one that has a check or was open before."""
     state = container.get("State") or {}
-    if not state.get("Pid") or age_of(state.get("StartedAt") or "") < GRACE_SECONDS:
+    if not state.get("Pid") or age_of(started_at(container)) < GRACE_SECONDS:
         return published
     closed = listening.closed_ports(host, container, {each.tcp_port for each in published.services} - {0})
     # A container that has just ended has no sockets at all.
@@ -117,3 +124,53 @@ def mark_closed(host: Host, container: dict[str, Any], published: Published) -> 
 def age_of(started: str) -> float:
     """Return the seconds since the start of a container."""
     return time.time() - engine.nanoseconds(started) / 1e9
+
+
+class Peers:
+    """Asks the cluster whether a service has another instance that serves, during one look at so many containers.
+
+    The leader is asked, because a server that has just booted knows too little. Without one, no registration reaches
+    DNS anyway.
+    """
+
+    def __init__(self, catalogue: Catalogue, containers: int) -> None:
+        self._catalogue = catalogue
+        self._lists_names = containers > FEW
+        self._names: set[str] | None = None
+        self._instances: dict[str, list[Any]] = {}
+        self._is_silent = False
+
+    def cause_to_wait(self, service: Service) -> str:
+        """Return why the service should not be published before it listens; empty if it should."""
+        name = fold(service.name)
+        if name not in self._instances and self._may_exist(name):
+            found = self._ask(f"health/service/{quote(service.name, safe='')}")
+            self._instances[name] = found if isinstance(found, list) else []
+        if any(_is_serving_peer(Answer(0, each), service) for each in self._instances.get(name, ())):
+            return SERVES
+        return UNKNOWN if self._is_silent else ""
+
+    def _may_exist(self, name: str) -> bool:
+        if self._lists_names:
+            self._lists_names = False
+            found = self._ask("catalog/services")
+            self._names = set(map(fold, found)) if isinstance(found, dict) else None
+        return self._names is None or name in self._names
+
+    def _ask(self, path: str) -> Any:
+        """Return an answer; after one timeout or error, nothing more is asked."""
+        if self._is_silent:
+            return None
+        answer = self._catalogue.ask_servers(path)
+        self._is_silent = not answer.status or answer.status >= SERVER_ERROR
+        return answer.value
+
+
+def _is_serving_peer(instance: Answer, service: Service) -> bool:
+    """Return whether an instance is in DNS, and is neither this one nor its predecessor on this host."""
+    place = instance.text("Service", "ID"), instance.text("Service", "Address")
+    is_own = place == (service.ident, service.address)
+    is_own = is_own or instance.text("Service", "Meta", CONTAINER) == service.meta[CONTAINER]
+    checks = instance.pick("Checks")
+    is_in_dns = isinstance(checks, list) and all(Answer(0, each).text("Status") != "critical" for each in checks)
+    return is_in_dns and not is_own and not instance.text("Service", "Meta", CLOSED)

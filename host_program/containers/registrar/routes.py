@@ -6,11 +6,9 @@ import contextlib
 from collections.abc import Iterator, Sequence
 
 from host_program.consul.admin.instances import AT_ONCE, Instance, Reader
+from host_program.containers.registrar import traefik
 from host_program.containers.registrar.contract import Service
-from host_program.containers.registrar.traefik import objects
-from host_program.containers.registrar.traefik.objects import HEALTH_PORT_OPTION, Key, Objects
-from host_program.containers.registrar.traefik.origin import normalize
-from host_program.containers.registrar.traefik.servers import BY_NAME, DIALLED
+from host_program.containers.registrar.traefik import BY_NAME, DIALLED, HEALTH_PORT_OPTION, Key, Objects, normalize
 from host_program.settings import Host
 from host_program.system.output import PROGRAM, Failure
 from host_program.system.threads import for_each
@@ -27,7 +25,7 @@ def faults(host: Host, published: Sequence[tuple[str, Service]]) -> list[tuple[s
     own = [(name, defined) for name, service in published if (defined := _definitions(service.tags))]
     if not own:
         return []
-    wanted = {key for _, defined in own for each in defined.items() for key in (each[0], *objects.references(*each))}
+    wanted = {key for _, defined in own for each in defined.items() for key in (each[0], *traefik.references(*each))}
     # A catalogue that cannot be read has a note of its own.
     with contextlib.suppress(Failure, TypeError, AttributeError):
         others = [(each, _definitions(each.tags)) for each in _instances(Reader(host, SECONDS), wanted)]
@@ -56,15 +54,17 @@ def _instances(reader: Reader, wanted: set[Key]) -> list[Instance]:
         each
         for name in names
         for each in found[name]
-        if each.health != "critical" and objects.DISABLED not in each.tags
+        if each.health != "critical" and traefik.DISABLED not in each.tags
     ]
 
 
 def _definitions(tags: Sequence[str]) -> Objects:
     """Return the objects as Traefik compares them: a router with its service, and a service without its servers."""
-    defined = objects.read({label: value for label, sign, value in (tag.partition("=") for tag in tags) if sign})
+    defined = traefik.read_objects(
+        {label: value for label, sign, value in (tag.partition("=") for tag in tags) if sign}
+    )
     for key, options in defined.items():
-        services = objects.select(defined, key.protocol, "services")
+        services = traefik.select(defined, key.protocol, "services")
         if key.kind == "routers" and len(services) == 1:
             options.setdefault("service", min(services).name)
     return {
@@ -76,10 +76,10 @@ def _definitions(tags: Sequence[str]) -> Objects:
 def _faults(defined: Objects, others: list[tuple[Instance, Objects]]) -> Iterator[str]:
     known = {*defined, *(key for _, theirs in others for key in theirs)}
     for instance, theirs in others:
-        if not objects.select(theirs, "http", "services"):
+        if not traefik.select(theirs, "http", "services"):
             known.add(Key("http", "services", normalize(instance.service)))
     for key, options in defined.items():
-        for missing in (each for each in objects.references(key, options) if each not in known):
+        for missing in (each for each in traefik.references(key, options) if each not in known):
             yield (
                 f"{_named(key)} is off: no healthy container passes {_named(missing)} to Traefik; "
                 f"see {PROGRAM} services where it is defined, or define it in a file of Traefik as {missing.name}@file"

@@ -8,12 +8,11 @@ from collections.abc import Collection, Iterator
 from host_program.consul import access, api
 from host_program.consul.admin.instances import AT_ONCE, Reader, output_of
 from host_program.containers.registrar import UnansweredError, engine, forget, options, routes
-from host_program.containers.registrar.catalogue import Catalogue
-from host_program.containers.registrar.checks import join_port
+from host_program.containers.registrar.catalogue import Catalogue, Synced
 from host_program.containers.registrar.contract import Service, fold
 from host_program.containers.registrar.main import Registrar, left_out, wanted
-from host_program.containers.registrar.synced import Synced
 from host_program.settings import SET, Host
+from host_program.system.http import with_port
 from host_program.system.output import Failure, say, say_json, say_table, shorten
 from host_program.system.threads import for_each
 
@@ -85,7 +84,7 @@ def main(host: Host, *, is_json: bool) -> int:
         {
             "container": name,
             "service": service.name,
-            "address": join_port(service.address, service.port),
+            "address": with_port(service.address, service.port),
             "health": service.health,
             "is_registered": state not in {MISSING, UNSYNCED},
             "id": service.ident,

@@ -1,22 +1,19 @@
-"""Fill Go templates in tags: fields of the container, function calls and pipelines.
+"""Fill Go templates in tags: fields of the container, pipelines, and the functions of Registrator and of Go.
 
 https://pkg.go.dev/text/template
 """
 
 from __future__ import annotations
 
+import contextlib
 import json
+import math
 import re
+import warnings
+from collections.abc import Callable
 from typing import Any
 
 from host_program.containers.registrar.keys import is_secret
-from host_program.containers.registrar.template_functions import (
-    CALL_STEPS,
-    TEXT_LIMIT,
-    Functions,
-    TemplateError,
-    as_text,
-)
 
 # It stands for what cannot be filled. No tag may contain it, so that tag is left out and the others stay.
 UNFILLED = "\0"
@@ -46,6 +43,20 @@ FIELDS: dict[str, Any] = {
     },
     "State": {"Pid": 0, "Status": ""},
 }
+
+TEXT_LIMIT = 64 * 1024
+PATTERN_LIMIT = 200
+# The steps that all templates of a container may take; a fraction of a second.
+STEPS = 50_000_000
+CALL_STEPS = 10_000
+# What Go reads otherwise than Python or not at all, and a repeated group, whose time in Python has no bound.
+ODD_PATTERN = re.compile(r"\[:|\\[0-9]|\(\?(?!:)|\)[*+{]")
+ESCAPED = re.compile(r"\\[^0-9]")
+VERB = re.compile("%(.?)")
+
+
+class TemplateError(Exception):
+    """A template cannot be filled; the message says why, without a value of the container."""
 
 
 class Map(dict[str, Any]):
@@ -114,10 +125,10 @@ class Templates:
 
     def _action(self, action: str) -> str:
         results = set()
-        for view in self._read():
+        for view in self._read_views():
             tokens = TOKEN.findall(action)[::-1]
             try:
-                results.add(as_text(self._pipeline(tokens, view)))
+                results.add(_as_text(self._pipeline(tokens, view)))
             except RecursionError:
                 raise TemplateError("it has too many parentheses") from None
             if tokens:
@@ -126,7 +137,7 @@ class Templates:
             raise TemplateError("it reads a variable that may be a secret; use a label")
         return results.pop()
 
-    def _read(self) -> list[dict[str, Any]]:
+    def _read_views(self) -> list[dict[str, Any]]:
         if not self._views:
             whole = _select(self._container, FIELDS)
             lines = whole["Config"]["Env"]
@@ -164,11 +175,9 @@ class Templates:
             return token[1:-1]
         if NUMBER.fullmatch(token):
             return int(token)
-        try:
-            if token.startswith('"'):
+        if token.startswith('"'):
+            with contextlib.suppress(ValueError):
                 return json.loads(token, strict=False)
-        except ValueError:
-            pass
         raise TemplateError(f"{token} is not supported")
 
 
@@ -179,3 +188,130 @@ def _field(value: Any, path: str) -> Any:
             raise TemplateError(f"the field {path} is not supported")
         value = None if value is None else value.get(name)
     return value
+
+
+def _as_text(value: Any) -> str:
+    """Return a value as Go prints it."""
+    if value is None:
+        raise TemplateError("the container has no such value")
+    if isinstance(value, dict):
+        raise TemplateError("a whole map or structure cannot be printed; name one of its fields")
+    if isinstance(value, list):
+        return f"[{' '.join(map(_as_text, value))}]"
+    return str(value).lower() if isinstance(value, bool) else str(value)
+
+
+def _element(position: int, items: list[str]) -> str:
+    """Return an element, counted from the end if the position is negative; beyond an end, the one at that end."""
+    return items[max(-len(items), min(position, len(items) - 1))]
+
+
+def _split(separator: str, text: str) -> list[str]:
+    return text.split(separator) if separator else list(text)
+
+
+def _str_slice(text: str, begin: int = 0, end: int | None = None) -> str:
+    """Return a part of a text, counted in bytes; all of it if a position lies beyond its end."""
+    data = text.encode()
+    if begin < 0 or (not begin and (end or 0) < 0):
+        raise IndexError
+    if max(begin, end or 0) > len(data):
+        return text
+    return data[begin : None if end is None or end < begin else end].decode(errors="replace")
+
+
+def _slice(value: Any, begin: int = 0, end: int | None = None) -> Any:
+    data = value.encode() if isinstance(value, str) else value
+    if not 0 <= begin <= (len(data) if end is None else end) <= len(data):
+        raise IndexError
+    return data[begin:end].decode(errors="replace") if isinstance(value, str) else data[begin:end]
+
+
+def _index(value: Any, *keys: Any) -> Any:
+    for key in keys:
+        if not isinstance(value, dict) and (not isinstance(value, list) or key < 0):
+            raise IndexError
+        value = value.get(key, "") if isinstance(value, dict) else value[key]
+    return value
+
+
+def _replace(count: int, old: str, new: str, text: str) -> str:
+    if (text.count(old) * len(new)) > TEXT_LIMIT:
+        raise TemplateError("its result is too long")
+    return text.replace(old, new, count)
+
+
+def _join(separator: str, items: list[str]) -> str:
+    if len(separator) * len(items) > TEXT_LIMIT:
+        raise TemplateError("its result is too long")
+    return separator.join(items)
+
+
+def _printf(form: str, *values: Any) -> str:
+    verbs = [verb for verb in VERB.findall(form) if verb != "%"]
+    if len(verbs) != len(values) or not {"s", "d", "v"}.issuperset(verbs):
+        raise TemplateError("printf supports only %s, %d and %v, each with a value")
+    texts = map(_as_text, values)
+    return VERB.sub(lambda match: "%" if match[1] == "%" else next(texts), form)
+
+
+class Functions:
+    """Calls functions for one container, whose author must not keep the registrar from all others."""
+
+    def __init__(self) -> None:
+        self._steps = STEPS
+        # Each with the types of its first arguments.
+        self._known: dict[str, tuple[Callable[..., Any], tuple[type, ...]]] = {
+            "index": (_index, ()),
+            "join": (_join, (str, list)),
+            "len": (lambda value: len(value.encode() if isinstance(value, str) else value), ()),
+            "mIndex": (lambda key, values: values.get(key, ""), (str, dict)),
+            "matchAllElements": (self._matching, (str, list)),
+            "matchFirstElement": (lambda pattern, items: [*self._matching(pattern, items), ""][0], (str, list)),
+            "or": (lambda first, *others: next(filter(None, (first, *others)), (first, *others)[-1]), ()),
+            "printf": (_printf, (str,)),
+            "replace": (_replace, (int, str, str, str)),
+            "sIndex": (_element, (int, list)),
+            "slice": (_slice, ()),
+            "split": (_split, (str, str)),
+            "splitIndex": (lambda position, *rest: _element(position, _split(*rest)), (int, str, str)),
+            "strSlice": (_str_slice, (str,)),
+            "toLower": (str.lower, (str,)),
+            "toUpper": (str.upper, (str,)),
+        }
+
+    def call(self, name: str, arguments: list[Any]) -> Any:
+        """Return the result of a function; raise TemplateError if there is none."""
+        if name not in self._known:
+            raise TemplateError(f"{name} is not supported")
+        function, types = self._known[name]
+        self.spend(CALL_STEPS + 100 * sum(len(each) for each in arguments if isinstance(each, (str, list))))
+        if all(map(isinstance, arguments, types)):
+            with contextlib.suppress(TypeError, IndexError, OverflowError, UnicodeError):
+                return function(*arguments)
+        raise TemplateError(f"{name} has wrong arguments")
+
+    def spend(self, steps: int) -> None:
+        """Count work before it is done; raise TemplateError if it is too much."""
+        if steps > self._steps:
+            raise TemplateError("it would take too long")
+        self._steps -= steps
+
+    def _matching(self, pattern: str, items: list[str]) -> list[str]:
+        flags = re.ASCII
+        if pattern.startswith(("(?i)", "^(?i)")):
+            pattern, flags = pattern.replace("(?i)", "", 1), flags | re.IGNORECASE
+        plain = ESCAPED.sub("x", pattern)
+        if len(pattern) > PATTERN_LIMIT or ODD_PATTERN.search(plain):
+            raise TemplateError("its regular expression is too long, or has a repeated group, a flag or a POSIX class")
+        # Python tries each length for each repetition, and each beginning unless the pattern has an anchor.
+        loops = sum(map(plain.count, "*+{")) + (not plain.startswith("^") or "|" in plain)
+        choices = 2 ** plain.count("?") * min(2 ** plain.count("|"), (plain.count("|") + 1) ** (plain.count("(") + 1))
+        self.spend(sum(choices * (len(pattern) + 1) * math.comb(len(item) + loops, loops) for item in items))
+        try:
+            with warnings.catch_warnings():
+                warnings.simplefilter("ignore")
+                compiled = re.compile(pattern, flags)
+        except re.error:
+            raise TemplateError("its regular expression is not valid") from None
+        return [item for item in items if compiled.search(item)]

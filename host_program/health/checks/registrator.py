@@ -12,7 +12,7 @@ from host_program.health.finding import Finding, broken, ok, starting, warn
 from host_program.health.probes.unlisted import SYNC_SECONDS
 from host_program.settings import APPLY, OTHER_REGISTRAR, SET, Host
 from host_program.system import systemd
-from host_program.system.docker import REGISTRATOR_CONTAINER
+from host_program.system.docker import REGISTRATOR_CONTAINER, has_live_restore
 from host_program.system.output import shorten
 from host_program.system.process import timeout_factor
 
@@ -90,9 +90,9 @@ def _ask_for_missed(host: Host) -> Published | None:
 
 def _without_docker(host: Host) -> Published:
     from host_program.consul import api  # noqa: PLC0415
-    from host_program.containers.registrar import forget, stops  # noqa: PLC0415
+    from host_program.containers.registrar import forget  # noqa: PLC0415
 
-    is_kept = stops.has_live_restore(host, is_running=False) or forget.is_left_to_another(host)
+    is_kept = has_live_restore(host, is_running=False) or forget.is_left_to_another(host)
     dead = () if is_kept else forget.registered(host, forget.token_of(host), api.find(host))
     return Published(fault="Docker is stopped", dead=tuple(sorted(dead)))
 

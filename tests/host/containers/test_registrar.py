@@ -11,11 +11,11 @@ import pytest
 
 from host_program.consul import account, api, discovery
 from host_program.consul.api import Answer
-from host_program.containers.registrar import UnansweredError, catalogue, engine, forget, main, metrics, stopping
+from host_program.containers.registrar import UnansweredError, catalogue, engine, forget, main, metrics, signals
 from host_program.containers.registrar.contract import Publisher, describe, split_tags
 from host_program.containers.registrar.engine import Event, Listed, is_stop
-from host_program.containers.registrar.main import Hints, Registrar, left_out, read_options
-from host_program.containers.registrar.options import parse_options
+from host_program.containers.registrar.main import Hints, Registrar, left_out
+from host_program.containers.registrar.options import parse_options, read_options
 from host_program.settings import load_host
 from tests.host.conftest import FakeHost
 
@@ -484,7 +484,7 @@ def test_a_container_that_takes_minutes_to_stop_stays_out(
     monkeypatch.setattr(time, "monotonic", lambda: clock() + 300)
     assert left_out(look(host).seen) == [("web", "was asked to stop; if it is to go on, restart it")]
     assert agent.services == {}
-    monkeypatch.setattr(time, "monotonic", lambda: clock() + stopping.SECONDS)
+    monkeypatch.setattr(time, "monotonic", lambda: clock() + signals.STOP_SECONDS)
     look(host)
     assert len(agent.services) == 1
 
