@@ -11,9 +11,10 @@ from consul_docker_host.core.report import say
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT, Workspace
 from consul_docker_host.image import SCRATCH, write_image
-from consul_docker_host.image.bake import WITH_US, fill_root
+from consul_docker_host.image.bake import fill_root
 from consul_docker_host.image.bootstrap import base_of, lay_over
 from consul_docker_host.image.request import ImageFormat, read_request
+from consul_docker_host.image.root import WITH_US
 from consul_docker_host.snippets.clouds import sizes, takers
 from consul_docker_host.testbed.consul import consul_package
 from tests.image.kit import alone, new_machine

@@ -14,10 +14,11 @@ import pytest
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT, Workspace
 from consul_docker_host.image import write_image
-from consul_docker_host.image.bake import ENTER_FOREIGN, copy_over
+from consul_docker_host.image.bake import copy_over
 from consul_docker_host.image.boot_test import Machine
 from consul_docker_host.image.bootstrap import base_of, lay_over
 from consul_docker_host.image.request import own_deb, read_request
+from consul_docker_host.image.root import ENTER_FOREIGN
 from consul_docker_host.package.changelog import read_changelog, source_date_epoch
 from consul_docker_host.testbed.consul import consul_package
 from consul_docker_host.testbed.speed import scaled

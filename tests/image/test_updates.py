@@ -11,13 +11,13 @@ from consul_docker_host.core.architectures import own_architecture
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.run import network_environment, run
 from consul_docker_host.core.workspace import ROOT, Workspace
-from consul_docker_host.image.bake import ENTER_FOREIGN, copy_over
+from consul_docker_host.image.bake import copy_over
 from consul_docker_host.image.bootstrap import base_of, lay_over
 from consul_docker_host.image.disk import place_boot_files, plan_layout, write_disk
-from consul_docker_host.image.freshness import recorded_date
 from consul_docker_host.image.manifest import read_packages
 from consul_docker_host.image.request import read_request
-from consul_docker_host.image.updates import Updates
+from consul_docker_host.image.root import ENTER_FOREIGN
+from consul_docker_host.image.updates import Updates, recorded_date
 from consul_docker_host.package.changelog import read_changelog, source_date_epoch
 from tests.image.kit import alone, cdh_image, manifest_of, new_machine
 from tests.support.debian_archive import build_deb, serving

@@ -15,18 +15,17 @@ from consul_docker_host.core.locks import Lock
 from consul_docker_host.core.report import say, stage, table
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import Workspace
-from consul_docker_host.image.bake import WITH_US, Root, clamp_times, fill_root
+from consul_docker_host.image.bake import fill_root
 from consul_docker_host.image.boot_test import run_boot_test
 from consul_docker_host.image.bootstrap import base_key, base_of, lay_over
-from consul_docker_host.image.disk import convert, place_boot_files, plan_layout, write_disk
+from consul_docker_host.image.disk import convert, has_bios_loader, place_boot_files, plan_layout, write_disk
 from consul_docker_host.image.emulation import emulating
 from consul_docker_host.image.foreign import Disk, copy_disk, has_consul, open_root, put_back
-from consul_docker_host.image.freshness import recorded_date
-from consul_docker_host.image.grub import has_bios_loader
 from consul_docker_host.image.machine import check_machine
 from consul_docker_host.image.manifest import Manifest, digest_of, read_tree, spdx
 from consul_docker_host.image.request import ImageFormat, Request
-from consul_docker_host.image.updates import Updates
+from consul_docker_host.image.root import WITH_US, Root, clamp_times
+from consul_docker_host.image.updates import Updates, recorded_date
 from consul_docker_host.package.changelog import read_changelog, source_date_epoch
 
 SCRATCH = ".making-"
@@ -46,20 +45,13 @@ def open_place(work: Workspace, request: Request, *, has_boot_test: bool, is_emu
     """Yield the place for one image, after all checks of this machine; the options are those below."""
     folder = work.dist / "images"
     has_boot_test = has_boot_test and request.format is not ImageFormat.TAR
-    with _usual_umask(), scratch_folder(folder) as scratch:
+    with contextlib.ExitStack() as stack:
+        # The files that the builder writes into a root get the same modes for every caller.
+        stack.callback(os.umask, os.umask(0o022))
+        scratch = stack.enter_context(scratch_folder(folder))
         check_machine(request, folder, has_boot_test=has_boot_test, is_emulated=is_emulated)
-        with emulating(request.architecture, scratch / "emulation") as emulated:
-            yield Place(scratch=scratch, emulated=emulated)
-
-
-@contextlib.contextmanager
-def _usual_umask() -> Iterator[None]:
-    """Give the files that the builder writes into a root the same modes for every caller."""
-    former = os.umask(0o022)
-    try:
-        yield
-    finally:
-        os.umask(former)
+        emulated = stack.enter_context(emulating(request.architecture, scratch / "emulation"))
+        yield Place(scratch=scratch, emulated=emulated)
 
 
 def make_image(  # noqa: PLR0913 - one for each option
@@ -101,15 +93,7 @@ def make_image(  # noqa: PLR0913 - one for each option
         from_base = time.monotonic()
         updates = Updates(request=request, epoch=epoch, is_wanted=not cached, needs_archive=fresh)
         made = fill_image(
-            work,
-            request,
-            disk,
-            image,
-            epoch=epoch,
-            emulated=emulated,
-            consul=consul,
-            updates=updates,
-            is_compressed=is_compressed,
+            work, request, place, disk, image, consul=consul, updates=updates, is_compressed=is_compressed
         )
         date = updates.date
     written = time.monotonic()
@@ -158,27 +142,25 @@ def write_image(
     return made
 
 
-def fill_image(  # noqa: PLR0913 - one for each option
+def fill_image(
     work: Workspace,
     request: Request,
+    place: Place,
     disk: Disk,
     image: Path,
     *,
-    epoch: int,
-    emulated: tuple[str, ...] = (),
-    consul: Callable[[], Path] | None = None,
-    updates: Updates | None = None,
-    is_compressed: bool = False,
+    consul: Callable[[], Path] | None,
+    updates: Updates,
+    is_compressed: bool,
 ) -> Manifest:
     """Put the packages into a copy of an existing image's disk and return the manifest of its root."""
-    with open_root(request, disk, image.parent) as opened:
-        root = replace(opened, emulated=emulated)
+    with open_root(request, disk, place.scratch) as opened:
+        root = replace(opened, emulated=place.emulated)
         if consul and not has_consul(root.tree):
             request = replace(request, debs=(consul(), *request.debs))
-        if updates:
-            updates.install(root)
-        fill_root(work, request, root, epoch=epoch, inspect=updates.count if updates else lambda _: None)
-        clamp_times(root.tree, epoch)
+        updates.install(root)
+        fill_root(work, request, root, epoch=updates.epoch, inspect=updates.count)
+        clamp_times(root.tree, updates.epoch)
         made = hash_tree(root.tree, inputs_of(request))
         if request.format is ImageFormat.TAR:
             write_tar(root.tree, image)

@@ -60,21 +60,23 @@ class Ami:
         """The volume's size in GiB, rounded up."""
         return -(-self.image.stat().st_size // GIB)
 
+    @property
+    def aws_tags(self) -> list[dict[str, str]]:
+        """The tags in the form that both services expect."""
+        return [{"Key": key, "Value": value} for key, value in self.tags.items()]
+
     def blocks(self) -> Iterator[tuple[int, bytes]]:
         """Yield every block by index; the last one is filled up with zeros.
 
         On an encrypted volume, which any AMI may be launched on, a block that was left out reads as noise, not zeros.
         """
         with self.image.open("rb") as file:
-            index = 0
-            while block := file.read(BLOCK):
-                yield index, block.ljust(BLOCK, b"\0")
-                index += 1
+            yield from enumerate(block.ljust(BLOCK, b"\0") for block in iter(lambda: file.read(BLOCK), b""))
 
     def snapshot(self, key: str) -> dict[str, Any]:
         """Return the arguments that start the snapshot; without the ARN of a key, the account's defaults apply."""
         encryption = {"Encrypted": True, "KmsKeyArn": key} if key else {}
-        return {"VolumeSize": self.gib, "Tags": tags_of(self), "Timeout": MINUTES, **encryption}
+        return {"VolumeSize": self.gib, "Tags": self.aws_tags, "Timeout": MINUTES, **encryption}
 
     def sharing(self, image: str) -> dict[str, Any]:
         """Return the arguments that let the other accounts launch the AMI."""
@@ -97,7 +99,7 @@ class Ami:
                     "Ebs": {"SnapshotId": snapshot, "VolumeType": "gp3", "DeleteOnTermination": True},
                 }
             ],
-            "TagSpecifications": [{"ResourceType": "image", "Tags": tags_of(self)}],
+            "TagSpecifications": [{"ResourceType": "image", "Tags": self.aws_tags}],
         }
 
 
@@ -131,22 +133,20 @@ def read_ami(image: Path, name: str) -> Ami:
 
 
 def plan(ami: Ami) -> Iterator[str]:
-    """Yield every call that making the AMI needs, in order; consecutive blocks share a line."""
+    """Yield every call that making the AMI needs, in order; all blocks share one line."""
     yield f"ec2.describe_images, to see that the name {ami.name} is free"
     if ami.kms_key:
-        yield f"kms.describe_key {call({'KeyId': ami.kms_key})}"
+        yield f"kms.describe_key {json.dumps({'KeyId': ami.kms_key})}"
     elif ami.accounts:
         yield "ec2.get_ebs_encryption_by_default; if it is on: ec2.get_ebs_default_kms_key_id, kms.describe_key"
-    yield f"ebs.start_snapshot {call(ami.snapshot('KEY' if ami.kms_key else ''))}"
-    count = 0
-    for first, last in runs(index for index, _ in ami.blocks()):
-        count += last - first + 1
-        yield f"ebs.put_snapshot_block {call({'BlockIndex': f'{first}..{last}', 'DataLength': BLOCK})}"
-    yield f"ebs.complete_snapshot {call({'ChangedBlocksCount': count})}"
+    yield f"ebs.start_snapshot {json.dumps(ami.snapshot('KEY' if ami.kms_key else ''))}"
+    count = -(-ami.image.stat().st_size // BLOCK)
+    yield f"ebs.put_snapshot_block {json.dumps({'BlockIndex': f'0..{count - 1}', 'DataLength': BLOCK})}"
+    yield f"ebs.complete_snapshot {json.dumps({'ChangedBlocksCount': count})}"
     yield "ec2.describe_snapshots, until it is completed"
-    yield f"ec2.register_image {call(ami.registration('SNAPSHOT'))}"
+    yield f"ec2.register_image {json.dumps(ami.registration('SNAPSHOT'))}"
     if ami.accounts:
-        yield f"ec2.modify_image_attribute {call(ami.sharing('AMI'))}"
+        yield f"ec2.modify_image_attribute {json.dumps(ami.sharing('AMI'))}"
 
 
 def launch_command(ami: Ami, image: str, region: str) -> str:
@@ -157,29 +157,6 @@ def launch_command(ami: Ami, image: str, region: str) -> str:
     options = ["--region", region, "--image-id", image, "--instance-type", INSTANCE_TYPES[ami.architecture]]
     metadata = ["--metadata-options", "HttpTokens=required,HttpPutResponseHopLimit=1"]
     return shlex.join(["aws", "ec2", "run-instances", *options, *metadata])
-
-
-def call(arguments: Mapping[str, Any]) -> str:
-    """Return a call's arguments for printing."""
-    return json.dumps(arguments)
-
-
-def runs(indices: Iterator[int]) -> Iterator[tuple[int, int]]:
-    """Yield the first and the last of each run of consecutive numbers."""
-    first = last = -1
-    for index in indices:
-        if index != last + 1 or first < 0:
-            if first >= 0:
-                yield first, last
-            first = index
-        last = index
-    if first >= 0:
-        yield first, last
-
-
-def tags_of(ami: Ami) -> list[dict[str, str]]:
-    """Return the tags in the form that both services expect."""
-    return [{"Key": key, "Value": value} for key, value in ami.tags.items()]
 
 
 def open_session(region: str) -> boto3.session.Session:
@@ -252,13 +229,13 @@ def _share(ami: Ami, ec2: Any, image: str) -> None:
         ec2.modify_image_attribute(**ami.sharing(image))
     except (BotoCoreError, ClientError) as error:
         options = ["--region", ec2.meta.region_name, "--image-id", image]
-        permission = ["--launch-permission", call(ami.sharing(image)["LaunchPermission"])]
+        permission = ["--launch-permission", json.dumps(ami.sharing(image)["LaunchPermission"])]
         again = shlex.join(["aws", "ec2", "modify-image-attribute", *options, *permission])
         hint = f"with the right ec2:ModifyImageAttribute, run: {again}"
         raise BuildError(f"{image} was made, but not shared: {error}", hint=hint) from error
 
 
-def upload(ami: Ami, ebs: Any, ec2: Any, key: str = "") -> str:
+def upload(ami: Ami, ebs: Any, ec2: Any, key: str) -> str:
     """Write the snapshot, encrypted by the key with this ARN, and register it; delete it if any step fails."""
     snapshot = ebs.start_snapshot(**ami.snapshot(key))["SnapshotId"]
     say(f"snapshot {snapshot}, {ami.gib} GiB")
@@ -295,15 +272,6 @@ def put_blocks(ami: Ami, ebs: Any, snapshot: str) -> int:
             ChecksumAlgorithm="SHA256",
         )
 
-    count = 0
     with ThreadPoolExecutor(max_workers=WORKERS) as pool:
         # Pending blocks are in memory, so only a few of them may wait at a time.
-        window: list[Any] = []
-        for item in ami.blocks():
-            window.append(pool.submit(put, item))
-            count += 1
-            if len(window) >= 4 * WORKERS:
-                window.pop(0).result()
-        for job in window:
-            job.result()
-    return count
+        return sum(1 for _ in pool.map(put, ami.blocks(), buffersize=4 * WORKERS))

@@ -1,85 +1,37 @@
 """Install our packages into the root of an image.
 
-No step changes this machine: commands run in namespaces of their own, and they end together with this process,
-however it ends, and their mounts with them. No service is started. Only an existing image gets the network, to fetch
-its updates and what our packages depend on, and the user's scripts get it.
+No service is started. Only an existing image gets the network, to fetch its updates and what our packages depend on,
+and the user's scripts get it.
 """
 
 import shutil
 import tempfile
 from collections.abc import Callable
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from pathlib import Path
 
-from consul_docker_host.core import proxy
 from consul_docker_host.core.architectures import own_architecture
 from consul_docker_host.core.content import Content, write_content
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.report import say, stage, warn
-from consul_docker_host.core.run import TAIL_LINES, Result, network_environment, run
-from consul_docker_host.core.workspace import ROOT, Workspace
+from consul_docker_host.core.run import TAIL_LINES, run
+from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.image.ordering import order_after_loading
 from consul_docker_host.image.request import Request, require_consul
+from consul_docker_host.image.root import (
+    ENTER_FOREIGN,
+    STEP_SECONDS,
+    WITH_US,
+    Root,
+)
 from consul_docker_host.image.token_command import programs_of
 from consul_docker_host.package.plan import Rendered
 from consul_docker_host.snippets.programs import parts, unused_parts
 
-STEP_SECONDS = 600.0
 SCRIPT_SECONDS = 3600.0
 BAKE = "var/tmp/bake"
-# The kernel kills the program when this process ends, so it never goes on writing into an abandoned directory.
-WITH_US = ("setpriv", "--pdeathsig", "KILL")
-# The program gets private mounts and process numbers and no network; all of it ends with this process.
-ISOLATED = (
-    *WITH_US,
-    *("unshare", "--mount", "--pid", "--net", "--ipc", "--fork"),
-    *("--kill-child=KILL", "--propagation", "private", "--"),
-)
 # A script shares this machine's kernel and network, and must not set up their firewall, clock or name by mistake.
 CONFINED = ("setpriv", "--bounding-set", "-net_admin,-sys_admin,-sys_boot,-sys_module,-sys_time")
-# The scripts that mount a root on this machine, and run programs in it.
-SCRIPTS = ROOT / "packaging" / "images" / "namespace"
-ENTER = SCRIPTS / "enter.sh"
-# This one also provides devices and a name server.
-ENTER_FOREIGN = SCRIPTS / "enter-foreign.sh"
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Root:
-    """The root of an image under construction.
-
-    ``tree`` is its path for this process, ``inside`` its path for programs that ``isolated`` starts; ``enter`` is the
-    script that prepares it for programs, and ``emulated`` are the words by which those of another architecture run.
-    """
-
-    tree: Path
-    inside: Path
-    isolated: tuple[str, ...] = ISOLATED
-    enter: Path = ENTER
-    emulated: tuple[str, ...] = ()
-
-    def command(self, *argv: str) -> list[str]:
-        """Return the command that runs a program in the root."""
-        entered = ("sh", str(self.enter), str(self.inside), *self.emulated, "chroot", str(self.inside))
-        return [*self.isolated, *entered, *argv]
-
-    def step(
-        self,
-        script: Path,
-        *arguments: str,
-        epoch: int,
-        is_online: bool = False,
-        seconds: float = STEP_SECONDS,
-        check: bool = True,
-    ) -> Result:
-        """Run one of our scripts in the root; with ``is_online`` it has this machine's network, to fetch packages."""
-        environment = {"SOURCE_DATE_EPOCH": str(epoch)}
-        argv = self.command("/bin/sh", "-c", script.read_text(), script.name, *arguments)
-        if is_online:
-            argv.remove("--net")
-            environment |= network_environment()
-        hint = f"this step may download packages {proxy.note_of(environment)}" if is_online else ""
-        return run(argv, timeout=seconds, env=environment, check=check, hint=hint)
 
 
 def timeout_factor(request: Request) -> int:
@@ -119,7 +71,9 @@ def fill_root(
         root.step(scripts / "files.sh", epoch=epoch)
     for script in request.scripts:
         _run_script(work, request, root, script, epoch=epoch)
-    _limit_docker_logs(work, root, epoch=epoch)
+    limit_logs = parts(work.packaging / "cloud-init", "docker-logs", without=unused_parts(""))
+    _stage_file(place / "docker-logs.sh", limit_logs.encode(), 0o644)
+    root.step(scripts / "docker-logs.sh", epoch=epoch)
     if request.consul_version and (version := root.step(scripts / "consul.sh", "version", epoch=epoch).stdout.strip()):
         require_consul(request, version, source=f"--base {request.base}" if request.base else "the image")
     if request.preload:
@@ -127,12 +81,6 @@ def fill_root(
     inspect(root)
     root.step(scripts / "seal.sh", epoch=epoch)
     _warn_of_missing(work, request, root, epoch=epoch)
-
-
-def _limit_docker_logs(work: Workspace, root: Root, *, epoch: int) -> None:
-    part = parts(work.packaging / "cloud-init", "docker-logs", without=unused_parts(""))
-    _stage_file(root.tree / BAKE / "docker-logs.sh", part.encode(), 0o644)
-    root.step(work.packaging / "images" / "docker-logs.sh", epoch=epoch)
 
 
 def _warn_of_missing(work: Workspace, request: Request, root: Root, *, epoch: int) -> None:
@@ -187,8 +135,3 @@ def copy_over(folder: Path, tree: Path) -> None:
         for path in (Path(copy), *Path(copy).rglob("*")):
             path.chmod(0o755 if path.stat().st_mode & 0o100 else 0o644)
         run([*WITH_US, "cp", "-a", "--no-preserve=ownership,timestamps", f"{copy}/.", str(tree)])
-
-
-def clamp_times(tree: Path, epoch: int) -> None:
-    """Clamp mtimes to SOURCE_DATE_EPOCH, so that the image is the same whenever it is made."""
-    run([*WITH_US, "sh", str(SCRIPTS / "clamp.sh"), str(epoch)], cwd=tree, timeout=STEP_SECONDS)

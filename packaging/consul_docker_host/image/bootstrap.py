@@ -17,11 +17,10 @@ from consul_docker_host.core.locks import Lock
 from consul_docker_host.core.report import say, stage, warn
 from consul_docker_host.core.run import network_environment, run
 from consul_docker_host.core.workspace import cache_folder, content_key
-from consul_docker_host.image import freshness
-from consul_docker_host.image.apt import counted
-from consul_docker_host.image.bake import ISOLATED, SCRIPTS, Root, clamp_times, timeout_factor
-from consul_docker_host.image.namespace import hold_root
+from consul_docker_host.image import updates
+from consul_docker_host.image.bake import timeout_factor
 from consul_docker_host.image.request import Request
+from consul_docker_host.image.root import ISOLATED, SCRIPTS, Root, clamp_times, hold_root
 
 CACHE = "image-bases"
 BOOTSTRAP_SECONDS = 1800.0
@@ -46,14 +45,6 @@ def mmdebstrap_command(request: Request, target: Path) -> list[str]:
         f"--essential-hook={ANSWERS}",
         *(request.suite, str(target), *request.mirrors),
     ]
-
-
-def foreign_options(request: Request) -> tuple[str, ...]:
-    """Return mmdebstrap's options for a system of another architecture than this machine's; they do not change it."""
-    if request.architecture == own_architecture():
-        return ()
-    # mmdebstrap looks for an emulator only in the machine's own registrations.
-    return (f"--architectures={request.architecture}", "--skip=check/qemu")
 
 
 def base_key(request: Request) -> str:
@@ -84,14 +75,14 @@ def base_of(
                 warn("--cached: the cache has no base for this image, so it gets today's packages")
             if fresh or not tree.exists():
                 bootstrap(request, tree, epoch, emulated)
-        elif not cached and freshness.find_updates(request, tree):
+        elif not cached and updates.find_updates(request, tree):
             lock.acquire()
             _renew(request, tree, epoch, emulated)
         lock.acquire(shared=True)
         if not tree.exists():
             raise BuildError(f"{tree}: was removed a moment ago", hint="run the command again")
         os.utime(lock.path)
-        freshness.warn_without_security(request, tree)
+        updates.warn_without_security(request, tree)
         yield tree
     finally:
         lock.release()
@@ -99,12 +90,12 @@ def base_of(
 
 def _renew(request: Request, tree: Path, epoch: int, emulated: tuple[str, ...]) -> None:
     """Replace a base that had updates, unless another build has done so while this one waited for the lock."""
-    if updates := freshness.find_updates(request, tree):
-        say(f"the archive has {counted(updates, 'update')} for the cached base")
+    if pending := updates.find_updates(request, tree):
+        say(f"the archive has {updates.counted(pending, 'update')} for the cached base")
         try:
             bootstrap(request, tree, epoch, emulated)
         except BuildError as error:
-            date = freshness.recorded_date(tree) or "an unknown date"
+            date = updates.recorded_date(tree) or "an unknown date"
             hint = f"try again, or add --cached to build with the packages of {date}, without these updates"
             raise BuildError(error.message, hint=hint) from error
 
@@ -129,7 +120,10 @@ def bootstrap(request: Request, tree: Path, epoch: int, emulated: tuple[str, ...
     hint += f" {proxy.note_of(network_environment())}"
     environment = {**network_environment(), **QUICKLY, "SOURCE_DATE_EPOCH": str(epoch)}
     program, *options = mmdebstrap_command(request, beside)
-    own = (*foreign_options(request), f"--customize-hook={INITRAMFS}", "--skip=cleanup/apt/lists")
+    own = [f"--customize-hook={INITRAMFS}", "--skip=cleanup/apt/lists"]
+    if request.architecture != own_architecture():
+        # mmdebstrap looks for an emulator only in the machine's own registrations.
+        own = [f"--architectures={request.architecture}", "--skip=check/qemu", *own]
     argv = [*emulated, *BOOTSTRAP, program, *own, *options]
     try:
         clear(beside, former)
@@ -138,14 +132,14 @@ def bootstrap(request: Request, tree: Path, epoch: int, emulated: tuple[str, ...
             run(argv, timeout=BOOTSTRAP_SECONDS * timeout_factor(request), env=environment, hint=hint)
         if emulated:
             run(["sh", str(DEVICES), str(beside)])
-        freshness.keep_lists(beside, tree)
+        updates.keep_lists(beside, tree)
         clamp_times(beside, epoch)
         run(["sync", "--file-system", str(beside)], timeout=BOOTSTRAP_SECONDS)
-        freshness.forget_date(tree)
+        updates.forget_date(tree)
         if tree.exists():
             tree.rename(former)
         beside.rename(tree)
-        freshness.record_date(tree)
+        updates.record_date(tree)
     finally:
         clear(beside, former)
 
@@ -172,7 +166,7 @@ def forget_old(tree: Path) -> None:
         if lock.try_acquire():
             clear(*unfinished(old), *([old] if path in complete[: -KEPT + 1] else []))
             if not old.exists():
-                clear(freshness.state_of(old))
+                clear(updates.state_of(old))
         lock.release()
 
 

@@ -1,28 +1,23 @@
 """Get the container images of the applications, so that a first boot needs no registry."""
 
-import json
-import os
-import tarfile
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
 from consul_docker_host.core import proxy
 from consul_docker_host.core.errors import BuildError, Mistakes
-from consul_docker_host.core.incomplete import refuse_incomplete
 from consul_docker_host.core.report import stage, warn
 from consul_docker_host.core.run import Result, find_program, network_environment, run
 from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.image.declared import place_of
-from consul_docker_host.image.request import Request, container_architecture
+from consul_docker_host.image.request import Request, require_architecture
+from consul_docker_host.image.saved_images import container_architecture, full_name, names_in
 from consul_docker_host.image.sudo import docker_environment
 from consul_docker_host.package.applications import needs_of
 from consul_docker_host.settings.model import Settings
 from consul_docker_host.settings.sources import Source
 
-ZSTD = b"\x28\xb5\x2f\xfd"
 DOCKER_SECONDS = 3600.0
-SAVE = "write it with: docker save --output FILE IMAGE"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -42,30 +37,8 @@ class Wanted:
     missing: tuple[Missing, ...]
 
 
-def full_name(image: str) -> str:
-    """Return one spelling for all references that mean the same tag."""
-    name = image.removeprefix("index.docker.io/").removeprefix("docker.io/").removeprefix("library/")
-    return name if ":" in name.rpartition("/")[2] else f"{name}:latest"
-
-
-def names_in(path: Path, place: str) -> set[str] | None:
-    """Return the tags in a file of `docker save`; None if only Docker can tell."""
-    refuse_incomplete(path, f"{place} {path}")
-    if not path.is_file():
-        raise BuildError(f"{place} {path}: no such file", hint=SAVE)
-    with path.open("rb") as file:
-        if file.read(len(ZSTD)) == ZSTD:
-            return None
-    try:
-        with tarfile.open(path) as archive:
-            members = {os.path.normpath(member.name): member for member in archive}
-            listing = archive.extractfile(members["manifest.json"]) if "manifest.json" in members else None
-            if listing is None and not {"index.json", "repositories"}.isdisjoint(members):
-                return None
-            listed = json.loads(listing.read() if listing else b"")
-            return {full_name(tag) for entry in listed for tag in entry.get("RepoTags") or ()}
-    except tarfile.TarError, OSError, EOFError, ValueError, TypeError, AttributeError:
-        raise BuildError(f"{place} {path}: is not a complete archive of container images", hint=SAVE) from None
+class _UnavailableError(Exception):
+    """Neither Docker nor skopeo can provide an image; the text says why."""
 
 
 def find_wanted(work: Workspace, settings: Settings, request: Request, sources: Sequence[Source] = ()) -> Wanted:
@@ -82,9 +55,8 @@ def find_wanted(work: Workspace, settings: Settings, request: Request, sources: 
     for path, place in archives.items():
         with mistakes.collected():
             found.append(names_in(path, place))
-            if path in files.values() and (other := container_architecture(path)) not in ("", request.architecture):
-                reason = f"is for {other}, but the image is for {request.architecture}"
-                raise BuildError(f"{place} {path}: {reason}", hint=f"give one for {request.architecture}")
+            if path in files.values():
+                require_architecture(f"{place} {path}", container_architecture(path), request.architecture)
     mistakes.refuse()
     names = {name for each in found for name in each or ()}
     missing = [each for each in _needed(work, settings, sources, mistakes) if full_name(each.image) not in names]
@@ -125,38 +97,38 @@ def gather(wanted: Wanted, folder: Path, architecture: str) -> tuple[Path, ...]:
     for name, path in wanted.files.items():
         (folder / name).symlink_to(path)
     mistakes, saved = Mistakes(), set[str]()
+    save = _save_with_docker if find_program("docker") else _save_with_skopeo
     for each in wanted.missing:
         if (name := full_name(each.image)) in saved:
             continue
         with mistakes.collected(), stage(f"getting {each.image}"):
-            if reason := _save(name, folder / f"docker-image-{len(saved) + 1}.tar", architecture):
-                remedy = "write it to a file with docker save, and add that to the application's `images`"
-                _give_up(each, f"no file of `images` or `preload` has it, and {reason}", remedy)
-            else:
+            try:
+                save(name, folder / f"docker-image-{len(saved) + 1}.tar", architecture)
                 saved.add(name)
+            except _UnavailableError as error:
+                remedy = "write it to a file with docker save, and add that to the application's `images`"
+                _give_up(each, f"no file of `images` or `preload` has it, and {error}", remedy)
     mistakes.refuse()
     return tuple(sorted(folder.iterdir()))
 
 
-def _save(name: str, target: Path, architecture: str) -> str:
-    """Write an image of this machine's Docker, which pulls it if necessary; return why that is impossible."""
-    if find_program("docker") is None:
-        return _copy(name, target, architecture)
-    done = _docker("image", "inspect", "--format={{.Architecture}}", "--", name)
+def _save_with_docker(name: str, target: Path, architecture: str) -> None:
+    """Write an image of this machine's Docker, which pulls it if necessary."""
+    done = _fetch("docker", "image", "inspect", "--format={{.Architecture}}", "--", name)
     if done.returncode:
-        done = _docker("pull", "--quiet", f"--platform=linux/{architecture}", "--", name)
+        done = _fetch("docker", "pull", "--quiet", f"--platform=linux/{architecture}", "--", name)
     elif done.stdout.strip() != architecture:
-        return f"this machine's Docker has it for {done.stdout.strip()}, not for {architecture}"
+        raise _UnavailableError(f"this machine's Docker has it for {done.stdout.strip()}, not for {architecture}")
     if not done.returncode:
-        done = _docker("save", f"--output={target}", "--", name)
-    last = done.stderr.strip().rpartition("\n")[2]
-    return f"this machine's Docker cannot get it: {last}" if done.returncode else ""
+        done = _fetch("docker", "save", f"--output={target}", "--", name)
+    if done.returncode:
+        raise _UnavailableError("this machine's Docker cannot get it: " + done.stderr.strip().rpartition("\n")[2])
 
 
-def _copy(name: str, target: Path, architecture: str) -> str:
-    """Write an image from its registry with skopeo, which needs no engine; return why that is impossible."""
+def _save_with_skopeo(name: str, target: Path, architecture: str) -> None:
+    """Write an image from its registry with skopeo, which needs no engine."""
     if find_program("skopeo") is None:
-        return "this machine has no Docker and no skopeo"
+        raise _UnavailableError("this machine has no Docker and no skopeo")
     # skopeo ends the path at its first colon, and the directory's name may have one.
     archive = f"docker-archive:{target.name}:{name}"
     done = _fetch("skopeo", f"--override-arch={architecture}", "copy", f"docker://{name}", archive, cwd=target.parent)
@@ -166,13 +138,9 @@ def _copy(name: str, target: Path, architecture: str) -> str:
     elif (other := container_architecture(target)) not in ("", architecture):
         reason = f"its registry has it for {other}, not for {architecture}"
     else:
-        return ""
+        return
     target.unlink(missing_ok=True)
-    return reason
-
-
-def _docker(*words: str) -> Result:
-    return _fetch("docker", *words)
+    raise _UnavailableError(reason)
 
 
 def _fetch(*argv: str, cwd: Path | None = None) -> Result:

@@ -4,6 +4,7 @@ mkfs.ext4 writes the root file system from the tree at its offset in the disk, a
 partition. All IDs are derived from the content, so the same root gets the same IDs.
 """
 
+import shutil
 import struct
 import uuid
 from dataclasses import dataclass
@@ -15,9 +16,8 @@ from consul_docker_host.core.architectures import ROOT_TYPES
 from consul_docker_host.core.report import stage
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import Workspace
-from consul_docker_host.image.bake import WITH_US, Root
-from consul_docker_host.image.grub import has_bios_loader, prepare_upgrades
 from consul_docker_host.image.request import ImageFormat, Request
+from consul_docker_host.image.root import WITH_US, Root
 
 SECTOR = 512
 ALIGNED = 1 << 20
@@ -29,6 +29,8 @@ EFI_NAMES = {"amd64": ("X64", "x86_64", "x64"), "arm64": ("AA64", "arm64", "aa64
 DISK_SECONDS = 900.0
 LEAD = "search --no-floppy --fs-uuid --set=root {}\nset prefix=($root)/boot/grub\n"
 BIOS_MODULES = "biosdisk part_gpt ext2 search search_fs_uuid linux normal configfile serial terminal"
+# Architecture -> GRUB's names for the firmware that it boots by.
+PLATFORMS = {"amd64": ("i386-pc", "x86_64-efi"), "arm64": ("arm64-efi",)}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -59,8 +61,7 @@ class Layout:
 def plan_layout(request: Request, digest: str) -> Layout:
     """Return the layout of a disk whose content has this digest."""
     esp = 2 * ALIGNED if has_bios_loader(request) else ALIGNED
-    names = (str(uuid.uuid5(NAMES, f"{part} {digest}")) for part in ("disk", "esp", "root"))
-    disk_id, esp_id, root_id = names
+    disk_id, esp_id, root_id = (str(uuid.uuid5(NAMES, f"{part} {digest}")) for part in ("disk", "esp", "root"))
     return Layout(
         size=request.size,
         bios=ALIGNED if has_bios_loader(request) else 0,
@@ -75,7 +76,8 @@ def plan_layout(request: Request, digest: str) -> Layout:
 
 def place_boot_files(work: Workspace, request: Request, tree: Path, layout: Layout) -> None:
     """Write the boot loader's configuration and fstab into the root."""
-    images = work.packaging / "images"
+    loader = jinja2.FileSystemLoader(work.packaging / "images")
+    templates = jinja2.Environment(loader=loader, undefined=jinja2.StrictUndefined, keep_trailing_newline=True)  # noqa: S701
     variables = {
         "root_uuid": layout.root_id,
         "esp_uuid": layout.esp_uuid,
@@ -84,14 +86,9 @@ def place_boot_files(work: Workspace, request: Request, tree: Path, layout: Layo
         "has_serial_port": request.architecture == "amd64",
     }
     for template, path in (("grub.cfg.j2", "boot/grub/grub.cfg"), ("fstab.j2", "etc/fstab")):
-        text = jinja2.Template(
-            (images / template).read_text(),
-            undefined=jinja2.StrictUndefined,
-            keep_trailing_newline=True,
-        ).render(variables)
         target = tree / path
         target.parent.mkdir(parents=True, exist_ok=True)
-        target.write_text(text)
+        target.write_text(templates.get_template(template).render(variables))
     (tree / "boot/efi").mkdir(mode=0o700, exist_ok=True)
     prepare_upgrades(work, request, tree)
 
@@ -104,9 +101,8 @@ def write_disk(request: Request, root: Root, layout: Layout, raw: Path, *, epoch
     write_esp(request, root.tree, layout, raw, epoch=epoch)
     if layout.bios:
         write_bios(root, layout, raw)
-    place = f"offset={layout.root}"
     argv = [*WITH_US, "mkfs.ext4", "-q", "-F", "-U", layout.root_id, "-L", "root", "-d", str(root.tree), "-E"]
-    extended = f"{place},hash_seed={layout.root_id},lazy_itable_init=1"
+    extended = f"offset={layout.root},hash_seed={layout.root_id},lazy_itable_init=1"
     environment = {"SOURCE_DATE_EPOCH": str(epoch), "E2FSPROGS_FAKE_TIME": str(epoch)}
     with stage("writing the root file system"):
         run([*argv, extended, str(raw), f"{layout.root_size // 1024}k"], timeout=DISK_SECONDS, env=environment)
@@ -132,9 +128,8 @@ def write_esp(request: Request, tree: Path, layout: Layout, raw: Path, *, epoch:
     """Fill the EFI system partition: the signed loaders where every firmware looks, and their path to the root."""
     firmware, platform, short = EFI_NAMES[request.architecture]
     esp = raw.with_suffix(".esp")
-    lead = f"{LEAD.format(layout.root_id)}configfile $prefix/grub.cfg\n"
     config = raw.with_suffix(".cfg")
-    config.write_text(lead, encoding="ascii")
+    config.write_text(f"{LEAD.format(layout.root_id)}configfile $prefix/grub.cfg\n", encoding="ascii")
     sources = {
         f"EFI/BOOT/BOOT{firmware}.EFI": tree / f"usr/lib/shim/shim{short}.efi.signed",
         f"EFI/BOOT/grub{short}.efi": tree / f"usr/lib/grub/{platform}-efi-signed/grub{short}.efi.signed",
@@ -173,9 +168,7 @@ def write_bios(root: Root, layout: Layout, raw: Path) -> None:
     tree = root.tree
     lead = tree / "var/tmp/lead.cfg"
     core = tree / "var/tmp/core.img"
-    lead.write_text(
-        f"search --no-floppy --fs-uuid --set=root {layout.root_id}\nset prefix=($root)/boot/grub\n", "ascii"
-    )
+    lead.write_text(LEAD.format(layout.root_id), "ascii")
     inside = [f"/{path.relative_to(tree)}" for path in (lead, core)]
     argv = ["grub-mkimage", "-O", "i386-pc", "-p", "/boot/grub", "-c", inside[0], "-o", inside[1]]
     try:
@@ -213,3 +206,37 @@ def convert(raw: Path, target: Path, image_format: ImageFormat, *, is_compressed
     with stage(f"{action} {image_format}"):
         argv = ["qemu-img", "convert", "-O", image_format.disk, *options, str(raw), str(target)]
         run([*WITH_US, *argv], timeout=DISK_SECONDS)
+
+
+def has_bios_loader(request: Request) -> bool:
+    """Return whether the disk boots by BIOS as well as by UEFI."""
+    return request.is_bios or "grub-pc-bin" in request.packages
+
+
+def prepare_upgrades(work: Workspace, request: Request, tree: Path) -> None:
+    """Leave GRUB in a root as grub-install would, so that Debian's packages upgrade it on a running host."""
+    # The menu of update-grub loads its modules from /boot.
+    for platform in PLATFORMS[request.architecture]:
+        source, target = tree / "usr/lib/grub" / platform, tree / "boot/grub" / platform
+        target.mkdir(parents=True, exist_ok=True)
+        for module in (*source.glob("*.mod"), *source.glob("*.lst")):
+            shutil.copy(module, target)
+    # It loads a module that Debian 13's signed GRUB lacks, which is an error under Secure Boot. Nothing here needs it.
+    menu_part = tree / "etc/grub.d/25_bli"
+    if menu_part.is_file() and not menu_part.is_symlink():
+        menu_part.chmod(0o644)
+    if request.architecture == "amd64":
+        copy_missing(work.packaging / "images" / "grub", tree)
+    else:
+        # grub-efi-arm64 installs an upgrade only if this file exists. Nothing boots from it.
+        (tree / "boot/grub/arm64-efi/core.efi").touch(mode=0o644)
+
+
+def copy_missing(directory: Path, tree: Path) -> None:
+    """Copy the files of a directory into a root, except those that the user's files or scripts have written."""
+    for source in filter(Path.is_file, directory.rglob("*")):
+        target = tree / source.relative_to(directory)
+        if not target.exists():
+            target.parent.mkdir(parents=True, exist_ok=True)
+            shutil.copyfile(source, target)
+            target.chmod(0o644)

@@ -16,7 +16,7 @@ from consul_docker_host.core.apt import offered
 from consul_docker_host.core.architectures import ELF, ELF_MACHINES, own_architecture
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.run import run, start
-from consul_docker_host.image.bake import SCRIPTS, WITH_US
+from consul_docker_host.image.root import SCRIPTS, WITH_US
 
 # Contains the emulators as static programs and their registrations.
 PACKAGE = "qemu-user-static"

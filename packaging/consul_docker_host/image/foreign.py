@@ -12,10 +12,9 @@ from consul_docker_host.core.architectures import ARCHITECTURES, ROOT_TYPES, arc
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.report import stage
 from consul_docker_host.core.run import run
-from consul_docker_host.image.bake import ENTER_FOREIGN, SCRIPTS, Root
 from consul_docker_host.image.disk import DISK_SECONDS, SECTOR
-from consul_docker_host.image.namespace import hold_root
 from consul_docker_host.image.request import Request
+from consul_docker_host.image.root import ENTER_FOREIGN, SCRIPTS, Root, hold_root
 
 # A partition without the type of a root may still have the general type for Linux, in a GPT or an MBR.
 LINUX_TYPES = {*ROOT_TYPES.values(), "0FC63DAF-8483-4772-8E79-3D69D8477DE4", "83"}

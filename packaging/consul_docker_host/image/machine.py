@@ -42,7 +42,8 @@ def check_machine(request: Request, folder: Path, *, has_boot_test: bool = False
     """
     mistakes = Mistakes()
     with mistakes.collected():
-        refuse_user()
+        if os.geteuid() != 0:
+            raise BuildError("making an image needs root: its files belong to root", hint=f"run: {sudo_command()}")
     with mistakes.collected():
         refuse_missing_tools(request, has_boot_test=has_boot_test)
     with mistakes.collected():
@@ -50,14 +51,11 @@ def check_machine(request: Request, folder: Path, *, has_boot_test: bool = False
             reason = f"this machine cannot boot an image for {request.architecture} by it"
             raise BuildError(f"--accel kvm: {reason}", hint="leave --accel out")
     with mistakes.collected():
-        refuse_small_disk(folder)
+        if (free := shutil.disk_usage(folder).free) < FREE_SPACE:
+            reason = f"{folder} has {free / 2**30:.1f} GiB free, but building an image needs {FREE_SPACE >> 30} GiB"
+            hint = "free some disk space, or put the checkout and XDG_CACHE_HOME elsewhere"
+            raise BuildError(f"no space left: {reason}", hint=hint)
     mistakes.refuse()
-
-
-def refuse_user() -> None:
-    """Raise BuildError unless the program runs as root."""
-    if os.geteuid() != 0:
-        raise BuildError("making an image needs root: its files belong to root", hint=f"run: {sudo_command()}")
 
 
 def refuse_missing_tools(request: Request, *, has_boot_test: bool) -> None:
@@ -73,13 +71,3 @@ def refuse_missing_tools(request: Request, *, has_boot_test: bool) -> None:
         listed = ", ".join(f"{name} (for the boot test)" if name in emulator else name for name in names)
         ending = "" if missing else ", or use --no-proof and test the image yourself"
         raise BuildError(f"not installed: {listed}", hint=f"apt-get install {' '.join(names)}{ending}")
-
-
-def refuse_small_disk(folder: Path) -> None:
-    """Raise BuildError if the disk has too little space to build an image."""
-    free = shutil.disk_usage(folder).free
-    if free < FREE_SPACE:
-        reason = f"{folder} has {free / 2**30:.1f} GiB free, but building an image needs {FREE_SPACE >> 30} GiB"
-        raise BuildError(
-            f"no space left: {reason}", hint="free some disk space, or put the checkout and XDG_CACHE_HOME elsewhere"
-        )

@@ -17,8 +17,7 @@ from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.run import run
 from consul_docker_host.core.spdx import document
 from consul_docker_host.core.workspace import content_key
-from consul_docker_host.image.inventory import Inventory, Package, read_inventory
-from consul_docker_host.image.sbom import describe
+from consul_docker_host.image.sbom import Elements, describe
 
 VERSION = 1
 ZEROS = memoryview(bytes(1 << 20))
@@ -32,7 +31,7 @@ class Manifest:
     packages: Mapping[str, str]
     files: Mapping[str, str]
     # What only the SPDX document needs. A manifest has it if it was read from a root.
-    inventory: Inventory | None = field(default=None, compare=False, repr=False)
+    elements: Elements = field(default_factory=Elements, compare=False, repr=False)
 
     @property
     def digest(self) -> str:
@@ -50,7 +49,7 @@ class Manifest:
 def read_tree(tree: Path, inputs: Mapping[str, str]) -> Manifest:
     """Return the manifest of a root."""
     packages, files = read_packages(tree), dict(sorted(lines_of(tree)))
-    return Manifest(inputs=inputs, packages=packages, files=files, inventory=read_inventory(tree, inputs))
+    return Manifest(inputs=inputs, packages=packages, files=files, elements=describe(tree, inputs))
 
 
 def read_packages(tree: Path) -> dict[str, str]:
@@ -143,24 +142,7 @@ def differences(old: Manifest, new: Manifest) -> tuple[str, ...]:
 
 
 def spdx(manifest: Manifest, name: str, *, epoch: int) -> str:
-    """Return the content as an SPDX 2.3 document (https://spdx.github.io/spdx-spec/v2.3/).
-
-    Scanners need the manifest of `read_tree`: any other one knows only the names and versions of the packages.
-    """
-    elements = describe(manifest.inventory or _listed_in(manifest))
-    made = document(
-        name,
-        namespace=f"https://consul-docker-host.example/images/{name}-{manifest.digest}",
-        epoch=epoch,
-        packages=elements.packages,
-        relations=elements.relations,
-    )
+    """Return the manifest of `read_tree` as an SPDX 2.3 document (https://spdx.github.io/spdx-spec/v2.3/)."""
+    namespace, elements = f"https://consul-docker-host.example/images/{name}-{manifest.digest}", manifest.elements
+    made = document(name, namespace=namespace, epoch=epoch, packages=elements.packages, relations=elements.relations)
     return json.dumps(made, indent=1) + "\n"
-
-
-def _listed_in(manifest: Manifest) -> Inventory:
-    packages = []
-    for key, line in manifest.packages.items():
-        version, architecture = line.split()
-        packages.append(Package(name=key.partition(":")[0], version=version, architecture=architecture))
-    return Inventory(packages=tuple(packages))

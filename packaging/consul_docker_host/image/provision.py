@@ -5,9 +5,10 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 from consul_docker_host.core.content import find_lines, read_content
-from consul_docker_host.core.errors import BuildError, Mistakes
+from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.incomplete import refuse_incomplete
 from consul_docker_host.core.workspace import Workspace, only_one
+from consul_docker_host.image.request import check_each, find_file
 from consul_docker_host.package.line_ends import check_line_ends
 from consul_docker_host.package.overlay import JOIN_TOKEN, PRIVATE_KEY, render_overlay
 from consul_docker_host.package.plan import Rendered
@@ -17,15 +18,15 @@ from consul_docker_host.settings.model import Settings
 
 def find_directories(paths: Sequence[str]) -> tuple[Path, ...]:
     """Return the directories of ``--files``."""
-    mistakes = Mistakes()
-    for path in paths:
-        with mistakes.collected():
-            refuse_incomplete(Path(path), f"--files {path}")
-            if not Path(path).is_dir():
-                hint = "give a directory that is laid out as the image: DIR/etc/motd becomes /etc/motd"
-                raise BuildError(f"--files {path}: no such directory", hint=hint)
-    mistakes.refuse()
-    return tuple(Path(path).absolute() for path in paths)
+    return check_each(_find_directory, paths)
+
+
+def _find_directory(path: str) -> Path:
+    refuse_incomplete(Path(path), f"--files {path}")
+    if not Path(path).is_dir():
+        hint = "give a directory that is laid out as the image: DIR/etc/motd becomes /etc/motd"
+        raise BuildError(f"--files {path}: no such directory", hint=hint)
+    return Path(path).absolute()
 
 
 def read_files(work: Workspace, settings: Settings, directories: Sequence[Path]) -> tuple[Rendered, ...]:
@@ -48,23 +49,17 @@ def read_files(work: Workspace, settings: Settings, directories: Sequence[Path])
 
 def find_scripts(paths: Sequence[str]) -> tuple[Path, ...]:
     """Return the scripts of ``--script``, in their order."""
-    mistakes = Mistakes()
-    for path in paths:
-        with mistakes.collected():
-            _check_script(path)
-    mistakes.refuse()
-    return tuple(Path(path).absolute() for path in paths)
+    return check_each(_find_script, paths)
 
 
-def _check_script(path: str) -> None:
-    refuse_incomplete(Path(path), f"--script {path}")
-    if not Path(path).is_file():
-        raise BuildError(f"--script {path}: no such file")
+def _find_script(path: str) -> Path:
+    script = find_file(path, "--script")
     # A shell runs a script that names no interpreter.
-    name = "script" if read_content(Path(path), 2) == b"#!" else "script.sh"
-    for error in check_line_ends(Rendered(path=name, content=Path(path), mode=0o755, origin=f"--script {path}")):
+    name = "script" if read_content(script, 2) == b"#!" else "script.sh"
+    for error in check_line_ends(Rendered(path=name, content=script, mode=0o755, origin=f"--script {path}")):
         raise error
     for pattern, name in ((PRIVATE_KEY, "a private key"), (JOIN_TOKEN, "a join token")):
-        for line in find_lines(Path(path), pattern):
+        for line in find_lines(script, pattern):
             hint = "everybody who gets the image can read it: remove it here, and copy it to each host"
             raise BuildError(f"--script {path}:{line}: contains {name}", hint=hint)
+    return script

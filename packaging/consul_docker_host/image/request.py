@@ -1,15 +1,13 @@
 """Validate the request for an image, before any work begins."""
 
 import difflib
-import io
 import json
 import os
 import re
-import tarfile
 import tempfile
 import tomllib
 import uuid
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from pathlib import Path
@@ -21,21 +19,23 @@ from consul_docker_host.core.architectures import (
     is_program,
     own_architecture,
 )
+from consul_docker_host.core.content import read_content
 from consul_docker_host.core.errors import BuildError, Mistakes
 from consul_docker_host.core.incomplete import refuse_incomplete
 from consul_docker_host.core.invocation import command
 from consul_docker_host.core.run import find_program, run
 from consul_docker_host.core.versions import is_within
 from consul_docker_host.core.workspace import PROJECT, Workspace
+from consul_docker_host.image.saved_images import container_architecture
 from consul_docker_host.image.trial import Trial
 from consul_docker_host.package.description import Dependency
 from consul_docker_host.package.plan import Rendered
 
 SIZE = re.compile(r"([1-9][0-9]{0,3})G")
 SUITE = "trixie"
+DEB = b"!<arch>\n"
 # A GPT's 34 sectors, of which the first belongs to a BIOS.
 GPT_BYTES = 34 * 512
-Pack = Callable[[Path], Path]
 
 
 class ImageFormat(StrEnum):
@@ -95,6 +95,16 @@ class Request:
         return f"{own}-{self.base.stem}" if self.base else f"{own}-{self.suite}-{self.architecture}"
 
 
+def check_each[T](check: Callable[[str], T], values: Iterable[str]) -> tuple[T, ...]:
+    """Return the result of a check for each value of an option; one BuildError has the mistakes of all values."""
+    results, mistakes = [], Mistakes()
+    for value in values:
+        with mistakes.collected():
+            results.append(check(value))
+    mistakes.refuse()
+    return tuple(results)
+
+
 def read_request(  # noqa: PLR0913 - one for each option
     work: Workspace,
     *,
@@ -115,14 +125,17 @@ def read_request(  # noqa: PLR0913 - one for each option
     mistakes = Mistakes()
     if base:
         with mistakes.collected():
-            refuse_with_base({"--suite": suite, "--mirror": mirror, "--bios": is_bios})
+            of_new_system = {"--suite": suite, "--mirror": mirror, "--bios": is_bios}
+            if names := ", ".join(name for name, value in of_new_system.items() if value):
+                raise BuildError(f"{names}: cannot be combined with --base, which already provides the system")
         with mistakes.collected():
             base_file = find_file(base, "--base")
     suite = suite or SUITE
     with mistakes.collected():
         more = find_suite(defaults["suites"], suite)["more"]
     with mistakes.collected():
-        image_format = find_format(format_name)
+        if format_name not in ImageFormat:
+            raise BuildError(f"--format {format_name}: unknown", hint=f"known: {', '.join(ImageFormat)}")
     with mistakes.collected():
         own = base_architecture(base_file) if base_file else ""
         machine = image_architecture(architecture, own=own)
@@ -133,17 +146,21 @@ def read_request(  # noqa: PLR0913 - one for each option
         least = defaults["size"]
         bytes_wanted = grown_size(base_file, size, least) if base_file else disk_size(size or least)
     with mistakes.collected():
-        debs = find_debs(given)
+        debs = check_each(find_deb, filter(None, given.split(",")))
     with mistakes.collected():
         files = read_preload(preload)
-    with mistakes.collected():
-        refuse_other_architectures(machine, debs, files)
+    for path in debs:
+        with mistakes.collected():
+            require_architecture(f"--with consul={path}", file_architecture(path), machine)
+    for path in files:
+        with mistakes.collected():
+            require_architecture(f"--preload {path}", container_architecture(path), machine)
     mistakes.refuse()
     packages = [*defaults["packages"], *more, *defaults["loaders"][machine]]
     return Request(
         suite=suite,
         architecture=machine,
-        format=image_format,
+        format=ImageFormat(format_name),
         size=bytes_wanted,
         esp=int(defaults["esp_mib"]) << 20,
         packages=tuple(package.replace("@arch@", machine) for package in packages),
@@ -156,7 +173,11 @@ def read_request(  # noqa: PLR0913 - one for each option
 
 
 def with_packages(
-    work: Workspace, request: Request, pack: Pack, name: str = PROJECT, further: Sequence[Dependency] = ()
+    work: Workspace,
+    request: Request,
+    pack: Callable[[Path], Path],
+    name: str = PROJECT,
+    further: Sequence[Dependency] = (),
 ) -> Request:
     """Return the request with the package of the last build; ``pack`` makes a deb of each program of the user.
 
@@ -199,13 +220,6 @@ def require_consul(request: Request, version: str, *, source: str) -> None:
         )
 
 
-def refuse_with_base(options: Mapping[str, object]) -> None:
-    """Refuse the options for a new system, because --base already provides one."""
-    names = [name for name, value in options.items() if value]
-    if names:
-        raise BuildError(f"{', '.join(names)}: cannot be combined with --base, which already provides the system")
-
-
 def grown_size(base: Path, size: str, least: str) -> int:
     """Return the size in bytes of a disk that an existing image grows to."""
     if find_program("qemu-img") is None:
@@ -229,13 +243,6 @@ def find_suite(suites: Mapping[str, Mapping[str, Sequence[str]]], suite: str) ->
         ending = f"; did you mean {near[0]}?" if near else ""
         raise BuildError(f"--suite {suite}: unknown suite", hint=f"known: {', '.join(suites)}{ending}")
     return suites[suite]
-
-
-def find_format(format_name: str) -> ImageFormat:
-    """Return the image format that --format names."""
-    if format_name not in list(ImageFormat):
-        raise BuildError(f"--format {format_name}: unknown", hint=f"known: {', '.join(ImageFormat)}")
-    return ImageFormat(format_name)
 
 
 def image_architecture(wanted: str = "", *, own: str = "") -> str:
@@ -267,22 +274,10 @@ def base_architecture(base: Path) -> str:
     return next((name for name, root in ROOT_TYPES.items() if root in types), "")
 
 
-def refuse_other_architectures(wanted: str, debs: Sequence[Path], preload: Sequence[Path]) -> None:
-    """Raise BuildError with every file that was built for another architecture than the image's."""
-    mistakes = Mistakes()
-    if not wanted:
-        return
-    for option, files, architecture_in in (
-        ("--with consul=", debs, file_architecture),
-        ("--preload ", preload, container_architecture),
-    ):
-        for path in files:
-            with mistakes.collected():
-                built_for = architecture_in(path)
-                if built_for not in ("", "all", wanted):
-                    reason = f"is for {built_for}, but the image is for {wanted}"
-                    raise BuildError(f"{option}{path}: {reason}", hint=f"give one for {wanted}")
-    mistakes.refuse()
+def require_architecture(subject: str, built_for: str, wanted: str) -> None:
+    """Raise BuildError if a file was built for another architecture than the image's; either may be unknown."""
+    if wanted and built_for not in ("", "all", wanted):
+        raise BuildError(f"{subject}: is for {built_for}, but the image is for {wanted}", hint=f"give one for {wanted}")
 
 
 def file_architecture(path: Path) -> str:
@@ -290,21 +285,6 @@ def file_architecture(path: Path) -> str:
     if is_program(path):
         return architecture_of(path) or "another architecture"
     return run(["dpkg-deb", "--field", str(path), "Architecture"]).stdout.strip()
-
-
-def container_architecture(path: Path) -> str:
-    """Return the architecture of the container image in an archive; empty if it is unknown.
-
-    A processor may also run images of an older architecture, such as 386 on amd64, so only those of ours are known.
-    """
-    try:
-        with tarfile.open(path) as archive:
-            listed = json.load(archive.extractfile("manifest.json") or io.BytesIO())
-            described = json.load(archive.extractfile(listed[0]["Config"]) or io.BytesIO())
-    except tarfile.TarError, OSError, ValueError, KeyError, IndexError, TypeError:
-        return ""  # docker load knows more formats, and the boot test reports what it refuses
-    name = str(described.get("architecture", ""))
-    return name if name in ARCHITECTURES.values() else ""
 
 
 def disk_size(text: str) -> int:
@@ -328,28 +308,13 @@ def find_file(path: str, option: str) -> Path:
 
 def read_preload(paths: Sequence[str]) -> tuple[Path, ...]:
     """Return the files of ``--preload``; two with the same name would overwrite each other in the image."""
-    files = []
-    mistakes = Mistakes()
-    for path in paths:
-        with mistakes.collected():
-            files.append(find_file(path, "--preload"))
-    names = [Path(path).name for path in paths]
+    mistakes, names = Mistakes(), [Path(path).name for path in paths]
+    with mistakes.collected():
+        files = check_each(lambda path: find_file(path, "--preload"), paths)
     for name in sorted({name for name in names if names.count(name) > 1}):
-        with mistakes.collected():
-            raise BuildError(f"--preload: {name} is given twice", hint="give each file its own name")
+        mistakes.errors.append(BuildError(f"--preload: {name} is given twice", hint="give each file its own name"))
     mistakes.refuse()
-    return tuple(files)
-
-
-def find_debs(given: str) -> tuple[Path, ...]:
-    """Return the packages and programs of ``--with consul=FILE``, one or more with commas between them."""
-    files = []
-    mistakes = Mistakes()
-    for part in filter(None, given.split(",")):
-        with mistakes.collected():
-            files.append(find_deb(part))
-    mistakes.refuse()
-    return tuple(files)
+    return files
 
 
 def find_deb(part: str) -> Path:
@@ -358,16 +323,10 @@ def find_deb(part: str) -> Path:
     if name != "consul" or not path:
         raise BuildError(f"--with {part}: is not consul=FILE", hint="--with consul=consul_2.1.0-1_amd64.deb")
     file = find_file(path, "--with")
-    if not (is_program(file) or is_package(file)):
+    if not (is_program(file) or read_content(file, len(DEB)) == DEB):
         hint = f"{command()} consul --version V --hashicorp-key FILE makes dist/consul/*.deb of the official archive"
         raise BuildError(f"--with {part}: is neither a Debian package nor a program", hint=hint)
     return file
-
-
-def is_package(path: Path) -> bool:
-    """Return whether a file is a Debian package."""
-    with path.open("rb") as file:
-        return file.read(8) == b"!<arch>\n"
 
 
 def own_deb(work: Workspace, name: str = PROJECT) -> Path:

@@ -13,8 +13,9 @@ import pytest
 from consul_docker_host.core.run import run as run_program
 from consul_docker_host.core.workspace import ROOT, Workspace
 from consul_docker_host.image import open_place
-from consul_docker_host.image.bake import BAKE, ISOLATED, Root, clamp_times, fill_root
-from consul_docker_host.image.grub import prepare_upgrades
+from consul_docker_host.image.bake import BAKE, fill_root
+from consul_docker_host.image.disk import prepare_upgrades
+from consul_docker_host.image.root import ISOLATED, Root, clamp_times
 from host_program.settings import STATE
 from tests.unit.image.test_disk import REQUEST
 
@@ -40,12 +41,10 @@ def steps(monkeypatch: pytest.MonkeyPatch) -> list[Step]:
     found: list[Step] = []
 
     def run(argv: Sequence[str], *, env: Mapping[str, str] | None = None, **options: object) -> object:
-        if "cp" in argv:
-            return run_program(argv)
         found.append(Step(argv=tuple(argv), env=env or {}))
         return None
 
-    monkeypatch.setattr("consul_docker_host.image.bake.run", run)
+    monkeypatch.setattr("consul_docker_host.image.root.run", run)
     return found
 
 

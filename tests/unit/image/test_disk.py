@@ -8,9 +8,9 @@ import pytest
 
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT, Workspace
-from consul_docker_host.image.bake import Root
 from consul_docker_host.image.disk import ALIGNED, SECTOR, Layout, convert, place_boot_files, plan_layout, write_disk
 from consul_docker_host.image.request import ImageFormat, Request
+from consul_docker_host.image.root import Root
 
 pytestmark = pytest.mark.slow
 

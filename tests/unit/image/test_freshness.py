@@ -8,9 +8,9 @@ import pytest
 
 from consul_docker_host.core.architectures import own_architecture
 from consul_docker_host.core.errors import BuildError
-from consul_docker_host.image import bootstrap, freshness
+from consul_docker_host.image import bootstrap, updates
 from consul_docker_host.image.bootstrap import KEPT, base_key, base_of, forget_old
-from consul_docker_host.image.freshness import find_updates, recorded_date, state_of
+from consul_docker_host.image.updates import find_updates, recorded_date, state_of
 from tests.support.debian_archive import build_deb, control_of, serving
 from tests.unit.image.test_bootstrap import placed
 from tests.unit.image.test_disk import REQUEST
@@ -88,7 +88,7 @@ def test_a_check_that_fails_warns_with_the_earlier_date(archive, base, tmp_path,
         shutil.rmtree(state_of(base) / "var")
     if fault == "hangs":
         archive.is_hanging = True
-        monkeypatch.setattr(freshness, "CHECK_SECONDS", 0.3)
+        monkeypatch.setattr(updates, "CHECK_SECONDS", 0.3)
     with base_of(OURS, epoch=1, fresh=False) as used:
         assert (used, recorded_date(base)) == (base, "2024-02-02")
     warning = words(capsys)
@@ -112,11 +112,11 @@ def test_a_base_that_cannot_be_renewed_names_the_option_that_keeps_it(archive, b
 
 def test_a_mirror_without_a_security_archive_gives_its_own_date_and_a_warning(archive, base, capsys):
     request = dataclasses.replace(OURS, mirrors=(archive.url,))
-    freshness.warn_without_security(request, base)
+    updates.warn_without_security(request, base)
     assert words(capsys) == ""
     (base / "etc/apt/sources.list").write_text(f"{archive.line(MAIN)}\n")
     assert (find_updates(request, base), recorded_date(base)) == ([], "2024-01-01")
-    freshness.warn_without_security(request, base)
+    updates.warn_without_security(request, base)
     assert "add the line 'deb URL bookworm-security main'" in words(capsys)
 
 

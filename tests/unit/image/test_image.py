@@ -13,6 +13,7 @@ from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.image import (
     SCRATCH,
+    Place,
     fill_image,
     hash_tree,
     inputs_of,
@@ -23,11 +24,12 @@ from consul_docker_host.image import (
     size_of,
     write_tar,
 )
-from consul_docker_host.image.bake import Root
 from consul_docker_host.image.disk import convert
 from consul_docker_host.image.foreign import Disk
 from consul_docker_host.image.manifest import digest_of
 from consul_docker_host.image.request import ImageFormat
+from consul_docker_host.image.root import Root
+from consul_docker_host.image.updates import Updates
 from tests.unit.image.test_disk import REQUEST
 
 EPOCH = 1_700_000_000
@@ -82,7 +84,10 @@ def test_an_existing_image_gets_consul_only_if_it_has_none(tmp_path, monkeypatch
     )
     request = dataclasses.replace(REQUEST, debs=(), format=ImageFormat.TAR)
     disk = Disk(raw=tmp_path / "raw", place=None, root=tree)
-    made = fill_image(None, request, disk, tmp_path / "x.tar", epoch=EPOCH, emulated=(), consul=lambda: release)
+    options = {"updates": Updates(request=request, epoch=EPOCH, is_wanted=False), "is_compressed": False}
+    made = fill_image(
+        None, request, Place(scratch=tmp_path), disk, tmp_path / "x.tar", consul=lambda: release, **options
+    )
     assert [deb.name for deb in filled] == debs
     assert ("file release.deb" in made.inputs) == bool(debs)
 

@@ -125,8 +125,11 @@ def test_a_manifest_of_0_7_0_opens_and_equals_today_s_of_the_same_root(tmp_path:
     assert read_manifest(write_file(tmp_path, "root.json", OF_0_7_0)).text() == OF_0_7_0
 
 
-def test_spdx_names_each_package_once_with_its_address() -> None:
-    document = json.loads(spdx(ONE, "image", epoch=0))
+def test_spdx_names_each_package_once_with_its_address(tmp_path: Path) -> None:
+    write_file(
+        tmp_path, "var/lib/dpkg/status", "\n".join([package("jq", "1.6-2.1"), package("libc++1", "1:14~rc1+b1")])
+    )
+    document = json.loads(spdx(read_tree(tmp_path, ONE.inputs), "image", epoch=0))
     assert (document["spdxVersion"], document["creationInfo"]["created"]) == ("SPDX-2.3", "1970-01-01T00:00:00Z")
     assert len({each["SPDXID"] for each in document["packages"]}) == 2
     locators = [each["externalRefs"][0]["referenceLocator"] for each in document["packages"]]

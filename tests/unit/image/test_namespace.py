@@ -6,7 +6,7 @@ import pytest
 
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.run import run
-from consul_docker_host.image.namespace import hold_root
+from consul_docker_host.image.root import hold_root
 
 pytestmark = pytest.mark.needs("root")
 

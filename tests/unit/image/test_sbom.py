@@ -216,7 +216,6 @@ def test_the_document_is_valid_reproducible_and_has_the_modules_that_go_reports(
         pytest.param(tar_of(oci_members(is_nested=True)), id="nested"),
     ],
 )
-@pytest.mark.needs("zstd")
 def test_a_container_image_is_named_by_its_tag_and_id(tmp_path, archive, compression):
     assert containers_in(tmp_path, COMPRESSIONS[compression](archive)) == {"shop:1": IMAGE_ID}
 

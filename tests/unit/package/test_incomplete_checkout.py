@@ -267,7 +267,7 @@ READERS = {
     "--script big:": lambda _: provision.find_scripts(["big"]),
     "--preload big:": lambda _: request.read_preload(["big"]),
     "--base big:": lambda _: request.find_file("big", "--base"),
-    "--with big:": lambda _: request.find_debs("consul=big"),
+    "--with big:": lambda _: request.find_deb("consul=big"),
     "images: big:": lambda _: containers.names_in(Path("big"), "images:"),
     "--user-data big:": lambda project: read_order(settings_of(project), snippet="inline", pairs=(), file="big"),
     "big:": lambda _: read_toml(Path("big")),
