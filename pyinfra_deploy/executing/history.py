@@ -18,7 +18,6 @@ from pyinfra_deploy import operations
 from pyinfra_deploy.clusters.lock import deployer
 from pyinfra_deploy.executing.preparation import package_of_host, send
 from pyinfra_deploy.executing.rollout import Rollout
-from pyinfra_deploy.executing.secret_record import SecretRecord
 from pyinfra_deploy.host import host_data
 from pyinfra_deploy.inventory.content import content_digest
 from pyinfra_deploy.inventory.data import FLEET, Hosts, package_name, with_defaults
@@ -27,14 +26,17 @@ from pyinfra_deploy.inventory.instructions import instructions_in
 from pyinfra_deploy.observing.new_package import new_package
 from pyinfra_deploy.outcome import Outcome, State
 from pyinfra_deploy.planning import revisions
-from pyinfra_deploy.planning.former_release import entries_of, own_copy
-from pyinfra_deploy.planning.next_record import NextRecord
-from pyinfra_deploy.planning.next_revision import Attempt, histories_of
-from pyinfra_deploy.record.history import History, Release, Result
+from pyinfra_deploy.planning.next_record import Attempt, NextRecord, histories_of
+from pyinfra_deploy.planning.replaced_secrets import Memory
+from pyinfra_deploy.record.history import History, Release, Result, entries_of
+from pyinfra_deploy.record.past_secrets import PATH, Past
 from pyinfra_deploy.record.revision import Build, Revision, revision_of
 from pyinfra_deploy.ssh.session import Session, ask, complaint_of, connector_arguments, silent
 from pyinfra_deploy.steps import releases
-from pyinfra_deploy.steps.names import INSTALL
+from pyinfra_deploy.steps.names import APPLY, INSTALL
+
+# By application and host.
+type Files = dict[tuple[str, str], Past]
 
 
 @dataclass(kw_only=True)
@@ -69,7 +71,7 @@ class Recorder:
         self._use(self._begun)
         keepers = self._keepers(rollout)
         self._give_ids(keepers)
-        self.on_hosts(keepers, partial(self._note_begin, rollout))
+        self._on_hosts(keepers, partial(self._note_begin, rollout))
         self._note_former(rollout)
         self._secrets = SecretRecord(rollout)
         self._secrets.begin()
@@ -78,30 +80,35 @@ class Recorder:
         """Write the new IDs before any record names them: a holder without its ID looks like a replacement."""
         ids = self._records.ids
         if new := {name: hosts[name] for name in hosts if ids[name] != self._records.histories[name].data_id}:
-            self.on_hosts(new, lambda opened, host: _write_text(opened, host, releases.DATA_ID, ids[host.name]))
+            self._on_hosts(new, lambda opened, host: _write_text(opened, host, releases.DATA_ID, ids[host.name]))
 
     def _note_begin(self, rollout: Rollout, opened: Session, host: Host) -> None:
         history = self._records.histories[host.name]
         self._write_record(opened, host, history)
         has_served = any(_has_served(host.name, history, attempt) for attempt, _ in self._begun)
         if INSTALL in rollout.fleet.steps(host.name):
-            release = self.new_release(history.family)
+            release = self._new_release(history.family)
             if not release.is_same(history.installed):
-                write(opened, host, with_next(history, release, has_served=has_served), rollout.uploaded.get(host.name))
+                _write_history(
+                    opened,
+                    host,
+                    _with_new_entry(history, release, has_served=has_served),
+                    rollout.uploaded.get(host.name),
+                )
         elif host.name in rollout.hosts and host.name in self._records.revisions:
             self._keep_installed(opened, host, history, has_served=has_served)
 
     def _keep_installed(self, opened: Session, host: Host, history: History, *, has_served: bool) -> None:
         """Give the package file to a host that has got this build from apt or an image, so that it can return to it."""
-        if history.installed is None or own_copy(history, history.installed, has_repository=False):
+        if history.installed is None or history.own_copy(history.installed):
             return
         package = package_of_host()
-        if package and (release := self.new_release(history.family)).is_same(history.installed):
+        if package and (release := self._new_release(history.family)).is_same(history.installed):
             uploaded = send(opened, host, package.path)
-            write(opened, host, with_next(history, release, has_served=has_served), uploaded)
+            _write_history(opened, host, _with_new_entry(history, release, has_served=has_served), uploaded)
             _store(opened, host, StringCommand("rm", "-f", uploaded), "")
 
-    def new_release(self, family: str) -> Release:
+    def _new_release(self, family: str) -> Release:
         """Return the current host's entry for this deploy."""
         data = host_data()
         name = package_name(data)
@@ -142,7 +149,7 @@ class Recorder:
         )
         lost = {name for name, each in outcomes.items() if each.step == "connect"}
         hosts = {name: data for name, data in self._keepers(rollout).items() if name not in lost}
-        self.on_hosts(hosts, partial(self._note_end, outcomes, has_stopped=has_stopped))
+        self._on_hosts(hosts, partial(self._note_end, outcomes, has_stopped=has_stopped))
         self._note_former(rollout)
         self._secrets.finish()
 
@@ -153,9 +160,9 @@ class Recorder:
         # A canary has not served yet: it must not push out a kept package, nor count as served in history.json.
         if state is State.OK and not has_stopped and not _has_accepted(history, self._records.revisions.get(host.name)):
             return
-        entries = concluded(history, self.time, state, has_stopped=has_stopped)
+        entries = _with_outcome(history, self.time, state, has_stopped=has_stopped)
         if history.recorded and entries != history.releases:
-            write(opened, host, releases.pruned(entries, history.installed))
+            _write_history(opened, host, releases.pruned(entries, history.installed))
 
     def _use(self, found: list[tuple[Attempt, Revision]]) -> None:
         """Make these revisions the ones that the next write stores on their hosts."""
@@ -180,16 +187,67 @@ class Recorder:
 
     def _keepers(self, rollout: Rollout) -> Hosts:
         everyone = rollout.all_hosts
-        return {name: everyone[name] for name in self._records.differing()}
+        return {name: everyone[name] for name in self._records.hosts_to_write()}
 
     def _write_record(self, opened: Session, host: Host, history: History) -> None:
         _write_text(opened, host, releases.RECORD, self._records.of(host.name, history).model_dump_json())
 
-    def on_hosts(self, hosts: Hosts, work: Callable[[Session, Host], None]) -> None:
+    def _on_hosts(self, hosts: Hosts, work: Callable[[Session, Host], None]) -> None:
         """Change the record of these hosts, and warn of those on which that fails."""
         _, faults = ask(hosts, work, silent)
         for fault in faults:
             self.say(f"warning: {fault.host}: a rollback will not know of this deploy: {fault.reason}")
+
+
+class SecretRecord:
+    """The files of former secrets during one deploy or rollback."""
+
+    def __init__(self, rollout: Rollout) -> None:
+        self._rollout = rollout
+        self._before = rollout.fleet
+        self._memory = Memory(rollout.fleet)
+        self._files: Files = {}
+
+    def begin(self) -> None:
+        """Record the new values before any host has them, so that an interrupted deploy has left its name."""
+        if not self._before.changing:
+            return
+        now = int(datetime.now(UTC).timestamp())
+        self._files = {
+            (application, host): past for application, host, past in self._memory.list_before_waves(now, deployer())
+        }
+        stored = {(name, host): self._before.observed[host].secret_values[name].stored for name, host in self._files}
+        self._write({key: past for key, past in self._files.items() if past != stored[key]})
+
+    def finish(self) -> None:
+        """Record the values that serve after a host's turn. The next deploy notices those that serve only later."""
+        done = {each.host for each in self._rollout.outcomes() if self._has_proved(each)}
+        served = {
+            (application, host): self._memory.served(application, host, past)
+            for (application, host), past in self._files.items()
+            if host in done and application in self._before.wanted(host)
+        }
+        self._write({key: past for key, past in served.items() if past != self._files[key]})
+
+    def _has_proved(self, outcome: Outcome) -> bool:
+        """Return whether a host has applied its present secrets, and its applications were then found healthy."""
+        may_break = self._rollout.hosts[outcome.host].get("cdh_may_break") or ()
+        has_applied = not {APPLY, INSTALL}.isdisjoint(outcome.changed)
+        return outcome.state is State.OK and has_applied and "application" not in may_break
+
+    def _write(self, files: Files) -> None:
+        def write(opened: Session, host: Host) -> None:
+            for (application, name), past in files.items():
+                if name == host.name:
+                    path, text = PATH.format(application), f"{past.model_dump_json()}\n"
+                    command = operations.run_script("private-write.sh", path, "")
+                    _store(opened, host, command, f"{operations.digest_of(text)}\n{text}", path)
+
+        if not files:
+            return
+        _, faults = ask({name: self._rollout.hosts[name] for _, name in files}, write, silent)
+        for fault in faults:
+            self._rollout.say(f"warning: {fault.host}: it will not know which secrets were replaced: {fault.reason}")
 
 
 def _attempts(rollout: Rollout, time: str) -> Iterator[Attempt]:
@@ -228,8 +286,8 @@ def _has_news(attempt: Attempt) -> bool:
         return True
     if any(_lacks_package_file(attempt, name) for name in attempt.histories):
         return True
-    last, is_guessed, _ = revisions.latest(attempt.histories)
-    if last is None or is_guessed or any(each.record.revision != last for each in attempt.histories.values()):
+    last, is_rebuilt, _ = revisions.latest(attempt.histories)
+    if last is None or is_rebuilt or any(each.record.revision != last for each in attempt.histories.values()):
         return True
     ended = attempt.revision_after_waves(attempt.revision_before_waves(), attempt.fleet, {}, has_stopped=False)
     return any(getattr(ended, key) != getattr(last, key) for key in ("build", "target", "is_accepted", "is_sound"))
@@ -241,7 +299,7 @@ def _lacks_package_file(attempt: Attempt, host: str) -> bool:
     if attempt.fleet.is_rollback or not attempt.fleet.targets[host].is_chosen or history.installed is None:
         return False
     is_local = history.family in attempt.build.digests
-    return is_local and history.has(attempt.build) and not own_copy(history, history.installed, has_repository=False)
+    return is_local and history.has(attempt.build) and not history.own_copy(history.installed)
 
 
 def _signed(revision: Revision) -> Revision:
@@ -266,19 +324,19 @@ def _has_served(host: str, history: History, attempt: Attempt) -> bool:
     return _has_accepted(history, attempt.previous)
 
 
-def with_next(history: History, release: Release, *, has_served: bool) -> tuple[Release, ...]:
+def _with_new_entry(history: History, release: Release, *, has_served: bool) -> tuple[Release, ...]:
     """Return a host's history with the entry of a new deploy added.
 
     With ``has_served``, the entry of the installed package is marked as served first.
     """
-    entries = with_result(history, Result.SERVED) if has_served else history.releases
+    entries = _with_installed_served(history) if has_served else history.releases
     # The host's own clock has given the time of a package that was found there.
     earlier = (replace(each, time=min(each.time, release.time)) for each in entries)
     return releases.pruned((*earlier, release), history.installed)
 
 
-def with_result(history: History, result: Result) -> tuple[Release, ...]:
-    """Return a host's history with this result in the entry of the installed package.
+def _with_installed_served(history: History) -> tuple[Release, ...]:
+    """Return a host's history with the entry of the installed package marked as served.
 
     That entry also gets the exact version and digest, which a package from a repository lacked until now.
     """
@@ -286,16 +344,16 @@ def with_result(history: History, result: Result) -> tuple[Release, ...]:
         return history.releases
     exact: dict[str, Any] = {"version": history.installed.version, "digest": history.installed.digest}
     entry = history.current
-    return tuple(replace(each, result=result, **exact) if each is entry else each for each in history.releases)
+    return tuple(replace(each, result=Result.SERVED, **exact) if each is entry else each for each in history.releases)
 
 
-def concluded(history: History, time: str, state: State, *, has_stopped: bool) -> tuple[Release, ...]:
+def _with_outcome(history: History, time: str, state: State, *, has_stopped: bool) -> tuple[Release, ...]:
     """Return a host's history with the result of the deploy that began at ``time``.
 
     Its package has served only if the host is healthy, and the deploy has not stopped at another host.
     """
     if state is State.OK and not has_stopped:
-        return with_result(history, Result.SERVED)
+        return _with_installed_served(history)
     result = Result.STOPPED if state in {State.OK, State.WAITING} else Result.FAILED
     return tuple(
         replace(each, result=result) if (each.time, each.result) == (time, Result.UNFINISHED) else each
@@ -303,7 +361,7 @@ def concluded(history: History, time: str, state: State, *, has_stopped: bool) -
     )
 
 
-def write(opened: Session, host: Host, entries: tuple[Release, ...], package: str | None = None) -> None:
+def _write_history(opened: Session, host: Host, entries: tuple[Release, ...], package: str | None = None) -> None:
     """Replace a host's history.json; ``package`` is the uploaded file of the last entry, which the host is to keep."""
     text = releases.as_text(entries)
     kept = (package, entries[-1].file) if package else ()
@@ -316,8 +374,8 @@ def _write_text(opened: Session, host: Host, path: str, line: str) -> None:
     _store(opened, host, operations.writing(path, text, mode="0644", owner="root:root"), text)
 
 
-def _store(opened: Session, host: Host, command: StringCommand, text: str) -> None:
+def _store(opened: Session, host: Host, command: StringCommand, text: str, path: str = releases.DIRECTORY) -> None:
     arguments = connector_arguments(opened.state, host) | {"_stdin": text}
     is_written, _ = host.run_shell_command(command, **arguments)
     if not is_written:
-        raise DeployError(complaint_of(host) or f"{releases.DIRECTORY} cannot be written")
+        raise DeployError(complaint_of(host) or f"{path} cannot be written")

@@ -24,7 +24,6 @@ from pyinfra_deploy.observing.host_state import HostState, chosen_applications
 from pyinfra_deploy.observing.kept_package import add_kept_packages
 from pyinfra_deploy.observing.new_package import NewPackage
 from pyinfra_deploy.outcome import NOT_KEPT, DeployStoppedError, Outcome, State
-from pyinfra_deploy.planning import former_release
 from pyinfra_deploy.planning.hosts import Observed, PackageChange
 from pyinfra_deploy.planning.plan import Plan
 from pyinfra_deploy.planning.revisions import by_package
@@ -35,8 +34,8 @@ from pyinfra_deploy.planning.rollback_goal import (
     CommandFor,
     Goal,
     NoWayBackError,
-    choice_among,
     goals_of,
+    kept_versions,
     require_served,
 )
 from pyinfra_deploy.planning.way_back import WayBack
@@ -49,7 +48,7 @@ from pyinfra_deploy.steps.applications import note_states
 from pyinfra_deploy.steps.releases import read_history
 
 STAYS = "data, migrations, secrets and host settings stay as they are"
-_GUESSED = "  the record of deploys is missing or outdated, so the choice follows the packages that the hosts have had"
+_REBUILT = "  the record of deploys is missing or outdated, so the choice follows the packages that the hosts have had"
 
 
 @dataclass(kw_only=True)
@@ -65,8 +64,8 @@ class Rollback(Rollout):
     _ways: list[WayBack] = field(init=False, default_factory=list)
 
     def __post_init__(self) -> None:
-        self.hosts = {name: without_local_package(data) for name, data in self.hosts.items()}
-        self.everyone = {name: without_local_package(data) for name, data in self.everyone.items()}
+        self.hosts = {name: _without_local_package(data) for name, data in self.hosts.items()}
+        self.everyone = {name: _without_local_package(data) for name, data in self.everyone.items()}
         self.steps = partial(self._steps_if_able, self.steps)
         super().__post_init__()
         self.fleet = replace(self.fleet, is_rollback=True)
@@ -82,10 +81,10 @@ class Rollback(Rollout):
         """Choose the release, and observe the hosts that have answered."""
         faults = self._read_records()
         self.done |= {each.host: each for each in faults if each.host in self.hosts}
-        self.choose()
+        self._choose_goals()
         for goal in self._goals:
             self._aim_at(goal)
-            for line in (*self.announcement(goal.release()), *self._reasons(goal)):
+            for line in (*self._announcement(goal.release()), *self._reasons(goal)):
                 self.say(line)
         observed = self.observe([name for name in self.hosts if name in self.histories])
         self.record(observed | {each.host: Observed(compared=each) for each in faults})
@@ -120,8 +119,8 @@ class Rollback(Rollout):
             self.plan = Plan(refusal=error.refusal._replace(remedy=remedy))
             raise DeployStoppedError(error.refusal.reason) from None
 
-    def choose(self) -> Release:
-        """Choose the release for the hosts of each package, and return the first; stop if there is none."""
+    def _choose_goals(self) -> None:
+        """Choose the release for the hosts of each package; stop if there is none."""
         groups = (group for group in by_package(self.all_hosts) if self.hosts.keys() & set(group))
         packages = [{name: self.histories[name] for name in group if name in self.histories} for group in groups]
         choice = Choice(hosts=self.hosts, command_for=self.command_for)
@@ -130,13 +129,12 @@ class Rollback(Rollout):
             for goal in () if self.version else self._goals:
                 require_served(goal)
                 choice.require_packages(goal)
-        return self._goals[0].release()
 
     def _aim_at(self, goal: Goal) -> None:
         """Tell each host of a package the build, the package file and the applications to which it returns."""
         families = {name: each.family for name, each in goal.histories.items() if each.has_package}
         chosen = {
-            name: self.with_release(name, goal.release(families[name])) for name in self.hosts if name in families
+            name: self._with_release(name, goal.release(families[name])) for name in self.hosts if name in families
         }
         aim = Instructions(goal=goal.build)
         hosts = {name: with_instructions(data, aim) for name, data in chosen.items() if name not in self.lacking}
@@ -178,45 +176,41 @@ class Rollback(Rollout):
                 targets[name] = replace(target, order=tuple(way.required), applications=shipped)
         self.fleet = replace(self.fleet, targets=targets)
 
-    def with_release(self, name: str, release: Release) -> Mapping[str, Any]:
+    def _with_release(self, name: str, release: Release) -> Mapping[str, Any]:
         """Return a host's data with the instruction to install its kept copy of a release, unless it has that one.
 
         A host that has kept no copy is added to ``lacking`` instead.
         """
         data = self.hosts[name]
-        history = self.histories.get(name)
-        if history is None or not history.releases or release.is_same(history.installed):
+        history = self.histories[name]
+        if not history.releases or release.is_same(history.installed):
             return data
-        own = former_release.own_copy(history, release, has_repository=bool(data.get("cdh_repository_url")))
+        own = history.own_copy(release, has_repository=bool(data.get("cdh_repository_url")))
         if own is None:
             self.lacking[name] = release
             return data
         return with_instructions({**data, "cdh_package_name": own.name}, Instructions(release=own))
 
-    def announcement(self, release: Release) -> Iterator[str]:
+    def _announcement(self, release: Release) -> Iterator[str]:
         """Yield the first lines of a rollback: its version, what stays, and the hosts that lack the package."""
         origin = f", which {release.who} deployed at {release.time}" if release.who and not release.is_rollback else ""
         yield f"rollback: to {release.name} {release.number}{origin}"
         yield f"  {STAYS}"
-        if choice := self.choice():
-            yield f"  {choice}"
+        if versions := kept_versions(each for name, each in self.histories.items() if name in self.hosts):
+            yield f"  choose with --to among the versions that all hosts have kept: {', '.join(versions)}"
         if lacking := [name for name, each in self.lacking.items() if each.is_same(release)]:
             yield f"warning: {NOT_KEPT} {release.number} on {listed(lacking)}, where nothing will change"
 
     def _reasons(self, goal: Goal) -> Iterator[str]:
         """Yield what the user should know of the choice."""
-        if goal.is_guessed and not self.version:
-            yield _GUESSED
+        if goal.is_rebuilt and not self.version:
+            yield _REBUILT
         if goal.revision.secrets and not goal.revision.is_rollback:
             yield f"  the last deploy has changed {listed(goal.revision.secrets)}"
         returning_hosts = {name for each in self._goals for name in each.histories}
         others = [name for name in self.hosts if name in self.histories and name not in returning_hosts]
         if others and goal is self._goals[-1]:
             yield f"  the package of {listed(others)} stays; to roll it back, name its hosts with --limit"
-
-    def choice(self) -> str:
-        """Return which versions --to accepts for all hosts; empty if there is none."""
-        return choice_among({name: each for name, each in self.histories.items() if name in self.hosts})
 
     def read_state(self) -> Observed:
         """Return the current host's state, and what its kept package and its former applications would change."""
@@ -226,7 +220,7 @@ class Rollback(Rollout):
         seen = replace(state.as_found(), applications=tuple(state.stored.started))
         if wanted := told.release:
             selection = application_secrets.selection({APPLICATIONS: ""}, known(HostSettings))
-            seen = returning(seen, history.current, wanted, selection, is_settled=state.is_settled())
+            seen = with_return_to(seen, history.current, wanted, selection, is_settled=state.is_settled())
         files = state.changed_files()
         if files is not None:
             # After half an installation, the containers may be those of either version.
@@ -247,9 +241,9 @@ class Rollback(Rollout):
 
     def outcomes(self) -> tuple[Outcome, ...]:
         """Return the results, in which a host that lacks the package has failed."""
-        return tuple(self.with_lack(each) for each in super().outcomes())
+        return tuple(self._with_lack(each) for each in super().outcomes())
 
-    def with_lack(self, outcome: Outcome) -> Outcome:
+    def _with_lack(self, outcome: Outcome) -> Outcome:
         """Return a host's result, changed to a failure with its remedy if the host has not kept the package."""
         release = self.lacking.get(outcome.host)
         if release is None:
@@ -268,7 +262,7 @@ class Rollback(Rollout):
         return tuple(sorted(self.fleet.wanted(name))) if name in self.fleet.observed else ()
 
 
-def without_local_package(data: Mapping[str, Any]) -> dict[str, Any]:
+def _without_local_package(data: Mapping[str, Any]) -> dict[str, Any]:
     """Return a host's data with cdh_packages pointing nowhere, so that a rollback never uses a package of dist/."""
     source = instructions_in(data).source or data.get("cdh_packages")
     return with_instructions({**data, "cdh_packages": os.devnull}, Instructions(source=source))
@@ -301,7 +295,9 @@ def _require_variables(observed: Mapping[str, Observed]) -> None:
         raise NoWayBackError(reason, remedy)
 
 
-def returning(found: Observed, have: Release | None, wanted: Release, selection: Any, *, is_settled: bool) -> Observed:
+def with_return_to(
+    found: Observed, have: Release | None, wanted: Release, selection: Any, *, is_settled: bool
+) -> Observed:
     """Return a host's state with the changes of going from the release ``have`` to ``wanted``.
 
     ``selection`` is the host's setting APPLICATIONS.

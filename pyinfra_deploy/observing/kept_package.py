@@ -11,7 +11,6 @@ from pyinfra_deploy.inventory.content import files_in
 from pyinfra_deploy.inventory.data import Hosts
 from pyinfra_deploy.inventory.instructions import Instructions, with_instructions
 from pyinfra_deploy.observing.new_package import NewPackage
-from pyinfra_deploy.planning.former_release import own_copy
 from pyinfra_deploy.planning.rollback_goal import Goal
 from pyinfra_deploy.ssh.session import TRIES, Session, ask, connector_arguments, silent
 from pyinfra_deploy.steps.releases import DIRECTORY
@@ -22,7 +21,7 @@ def add_kept_packages(hosts: Hosts, goal: Goal) -> None:
     holders: dict[str, dict[str, dict[str, Any]]] = {}
     for name, data in hosts.items():
         history = goal.histories[name]
-        if own := own_copy(history, goal.release(history.family), has_repository=False):
+        if own := history.own_copy(goal.release(history.family)):
             holders.setdefault(own.file, {})[name] = data
     for file, group in holders.items():
         if package := _downloaded(Path(DIRECTORY, file), group):

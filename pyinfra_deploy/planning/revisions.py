@@ -3,15 +3,13 @@
 docs/concepts/deploy-record.md defines the terms, and draws the steps that these functions take.
 """
 
-from collections.abc import Collection, Iterable, Mapping
-from dataclasses import replace
+from collections.abc import Collection, Mapping, Sequence
 from typing import NamedTuple
 
 from consul_docker_host.core.versions import version_key
 from pyinfra_deploy.inventory.data import Hosts, package_name
 from pyinfra_deploy.inventory.instructions import instructions_in
-from pyinfra_deploy.planning.former_release import Histories, is_disproved, last_deploy, served_releases
-from pyinfra_deploy.record.history import KEPT_PACKAGES, History, Release, Result
+from pyinfra_deploy.record.history import KEPT_PACKAGES, Histories, History, Release, Result
 from pyinfra_deploy.record.revision import Accepted, Build, Revision
 
 # A host that has missed more revisions than these is taken to be merely behind.
@@ -19,10 +17,10 @@ _ANCESTORS = 50
 
 
 class Latest(NamedTuple):
-    """The last revision. It is guessed from history.json if the record is missing, outdated or in conflict."""
+    """The last revision. It ``is_rebuilt`` if revision.json is missing, outdated or in conflict."""
 
     revision: Revision | None
-    is_guessed: bool = False
+    is_rebuilt: bool = False
     conflict: tuple[str, ...] = ()  # two hosts, neither of which knows the other's revision
 
 
@@ -37,110 +35,67 @@ def by_package(hosts: Hosts) -> list[list[str]]:
 
 
 def latest(histories: Histories) -> Latest:
-    """Return the last revision of these hosts."""
+    """Return the last revision of these hosts, followed by the installations that it has not recorded."""
     found = {name: each.record.revision for name, each in histories.items() if each.record.revision}
-    if not found:
-        return Latest(_guessed(histories, None), is_guessed=True)
-    first = max(found, key=lambda name: found[name].number)
-    head = found[first]
-    rivals = {name: each.id for name, each in found.items() if not _precedes(each, head)}
-    if not rivals and not any(_has_changed(each, head) for each in histories.values()):
-        return Latest(head)
-    merged = head.model_copy(update={"ancestors": (*head.ancestors, *dict.fromkeys(rivals.values()))})
-    return Latest(_guessed(histories, merged), is_guessed=True, conflict=(first, *rivals)[:2] if rivals else ())
+    first = max(found, key=lambda name: found[name].number, default="")
+    revision = head = found.get(first)
+    rivals = {name: each.id for name, each in found.items() if not _precedes(each, found[first])}
+    if head and rivals:
+        revision = head.model_copy(update={"ancestors": (*head.ancestors, *dict.fromkeys(rivals.values()))})
+    missed = [(name, each) for name, history in histories.items() for each in _unrecorded(history, head)]
+    for name, release in sorted(missed, key=lambda pair: (pair[1].time, bool(pair[1].who), pair[1].has_served)):
+        revision = _replay(revision, name, release, histories)
+    return Latest(revision, is_rebuilt=bool(missed or rivals), conflict=(first, *rivals)[:2] if rivals else ())
 
 
 def _precedes(revision: Revision, head: Revision) -> bool:
     return revision.id in {head.id, *head.ancestors} or revision.number < head.number - _ANCESTORS
 
 
-def _has_changed(history: History, head: Revision) -> bool:
-    """Return whether a host has got a package after the revision ``head``, without a revision that records it.
+def _unrecorded(history: History, head: Revision | None) -> Sequence[Release]:
+    """Return the packages that a host has got after the revision ``head``.
 
-    That happens if somebody installs one with apt or dnf, or if the last deploy was one of cdh 0.6.0.
+    Somebody has installed them with apt or dnf, or with cdh 0.6.0, or while the hosts of ``head`` were down.
     """
     own = history.record.revision
-    if own and history.last_time in {history.record.seen, own.time}:
-        return False
-    if own and own.id == head.id:
-        return True
+    if head is None:
+        return history.releases
+    if own and _precedes(own, head) and history.last_time in {history.record.seen, own.time}:
+        return ()
     # A host without any revision may be new, and have its package from an image.
-    return any((own or each.who) and each.time > head.time for each in history.releases[-1:])
+    later = [each for each in history.releases if each.time > head.time and (own or each.who)]
+    # The time of an installation with apt is by the host's clock, which may be behind.
+    if not later and own and own.id == head.id and history.installed:
+        return (history.installed,)
+    return later
 
 
-def _guessed(histories: Histories, head: Revision | None) -> Revision | None:
-    """Return a revision that is rebuilt from history.json, for a fleet whose revision.json is missing or outdated.
+def _replay(previous: Revision | None, host: str, release: Release, histories: Histories) -> Revision:
+    """Return the revision that a deploy would have stored for one entry of a host's history.json."""
+    if previous and release.is_rollback:
+        revision = begin_rollback(previous, release.build, release.time)
+    else:
+        revision = begin_deploy(previous, release.build, release.time)
+    shipped = None if release.applications is None or release.is_rollback else tuple(release.applications)
+    revision = revision.model_copy(update={"is_accepted": False, "shipped": shipped, "secrets": (), "changes": ()})
+    if release.result is Result.FAILED:
+        return mark_failed(revision, [host], were_upgraded=not all(map(release.is_same, histories[host].releases)))
+    # A canary is not accepted, and neither is a package that somebody has installed by hand.
+    if release.result is Result.SERVED and all(_was_serving(each, release) for each in histories.values()):
+        return accept(revision)
+    return revision
 
-    ``head`` is the outdated revision, if there is one. The result keeps what it knows of the accepted builds.
-    """
-    last = last_deploy(histories)
+
+def _was_serving(history: History, release: Release) -> bool:
+    """Return whether a host served the build of a release at that release's time, or was added only later."""
+    last = next((each for each in reversed(history.releases) if each.time <= release.time), None)
     if last is None:
-        return None
-    served = sorted(served_releases(histories), key=lambda each: _position_in(head, each))
-    good = [each.build for each in served if _is_good(each, histories, head)]
-    earlier = [each for each in good if not each.is_same(last.build)]
-    is_accepted = len(earlier) < len(good) and last.result is Result.SERVED
-    builds = [*earlier, last.build] if is_accepted or last.is_rollback else good
-    return Revision(
-        **(head.model_dump(include={"number", "id", "ancestors"}) if head else {}),
-        build=last.build,
-        since=last.time,
-        is_rollback=last.is_rollback,
-        is_accepted=is_accepted,
-        target=last.build if last.is_rollback else _last(earlier),
-        accepted=tuple(entry_of(head, each) or Accepted(build=each) for each in builds[-KEPT_PACKAGES:]),
-        shipped=None if last.applications is None or last.is_rollback else tuple(last.applications),
-    )
+        return True
+    return last.is_same(release) and (last.has_served or (last is history.current and last.result is not Result.FAILED))
 
 
-def _position_in(head: Revision | None, release: Release) -> int:
-    """Return the key that sorts releases in the order in which the revision ``head`` has accepted their builds.
-
-    A release that is not accepted there, or that is newer than the revision, comes last.
-    """
-    accepted = head.accepted if head else ()
-    entry = entry_of(head, release.build)
-    return accepted.index(entry) if head and entry and release.time <= head.time else len(accepted)
-
-
-def _is_good(release: Release, histories: Histories, head: Revision | None) -> bool:
-    """Return whether a rollback may choose a release.
-
-    The verdict of the revision ``head`` holds, unless a later entry in a host's history contradicts it.
-    """
-    if head and entry_of(head, release.build):
-        return not is_disproved(replace(release, time=max(release.time, head.time)), histories)
-    if head and release.time <= head.time:
-        is_undecided = head.build.is_same(release.build) and not head.failed_on
-        if not is_undecided:
-            return False
-    return _reached_all(release, histories) and not is_disproved(release, histories)
-
-
-def _reached_all(release: Release, histories: Histories) -> bool:
-    """Return whether a deploy has seen a release serve, and each host of that time has had it.
-
-    That is not so for a canary, or for a package that somebody has installed by hand.
-    """
-    hosts = (each for each in histories.values() if each.releases and each.releases[0].time <= release.time)
-    return release.result is Result.SERVED and all(_has_had(each, release) for each in hosts)
-
-
-def _has_had(history: History, release: Release) -> bool:
-    """Return whether a host has a release now and has not failed with it, or has served it earlier.
-
-    Serving does not count if a rollback has since taken the host to a lower version.
-    """
-    version = version_key(release.number)
-    undone = (each.time for each in history.releases if each.is_rollback and version_key(each.number) < version)
-    since = max(undone, default="")
-    served = (each for each in history.releases if each.has_served and each.time >= since)
-    has_failed = history.current is not None and history.current.result is Result.FAILED
-    return any(map(release.is_same, served)) or (release.is_same(history.installed) and not has_failed)
-
-
-def _last(builds: Iterable[Build]) -> Build | None:
-    return next(reversed(list(builds)), None)
+def _last_build(entries: Sequence[Accepted]) -> Build | None:
+    return entries[-1].build if entries else None
 
 
 def entry_of(revision: Revision | None, build: Build) -> Accepted | None:
@@ -152,7 +107,7 @@ def goal_of(revision: Revision) -> Build | None:
     """Return the build to which a rollback without --to returns after this revision; None if there is none."""
     if revision.is_accepted or (revision.is_rollback and not revision.failed_on):
         return revision.target
-    return _last(each.build for each in revision.accepted)
+    return _last_build(revision.accepted)
 
 
 def suspects_of(revision: Revision) -> tuple[str, ...]:
@@ -170,19 +125,18 @@ def numbered(revision: Revision, ident: str) -> Revision:
     return revision.model_copy(update={"number": revision.number + 1, "id": ident, "ancestors": ancestors})
 
 
-def deploying(previous: Revision | None, build: Build, time: str) -> Revision:
+def begin_deploy(previous: Revision | None, build: Build, time: str) -> Revision:
     """Return the revision to store before the first wave of a deploy of ``build``.
 
     If the build is new, the last accepted build becomes the target of a later rollback.
     """
-    revision = _begun(previous or Revision(build=build, since=time), build, time)
+    revision = _begin(previous or Revision(build=build, since=time), build, time)
     if previous and not build.is_same(previous.build):
-        target = _last(each.build for each in _others(previous, build))
-        revision = revision.model_copy(update={"target": target})
+        revision = revision.model_copy(update={"target": _last_build(_others(previous, build))})
     return revision.model_copy(update={"is_rollback": False})
 
 
-def returning_to(previous: Revision, build: Build, time: str) -> Revision:
+def begin_rollback(previous: Revision, build: Build, time: str) -> Revision:
     """Return the revision to store before the first wave of a rollback to ``build``.
 
     The builds that were accepted after that one are abandoned: they leave the list of accepted builds.
@@ -191,10 +145,10 @@ def returning_to(previous: Revision, build: Build, time: str) -> Revision:
         kept = previous.accepted[: previous.accepted.index(entry) + 1]
     else:
         kept = tuple(each for each in previous.accepted if version_key(each.build.number) <= version_key(build.number))
-    return _begun(previous, build, time).model_copy(update={"is_rollback": True, "target": build, "accepted": kept})
+    return _begin(previous, build, time).model_copy(update={"is_rollback": True, "target": build, "accepted": kept})
 
 
-def _begun(previous: Revision, build: Build, time: str) -> Revision:
+def _begin(previous: Revision, build: Build, time: str) -> Revision:
     update: dict[str, object] = {"time": time, "is_sound": False}
     if previous.is_sound:
         update |= {"secrets": (), "changes": ()}
@@ -207,17 +161,17 @@ def _others(revision: Revision, build: Build) -> tuple[Accepted, ...]:
     return tuple(each for each in revision.accepted if not each.build.is_same(build))
 
 
-def accepting(revision: Revision, placement: Mapping[str, tuple[str, ...]]) -> Revision:
-    """Return the revision with its build marked as accepted; ``placement`` has each host's applications."""
+def accept(revision: Revision, placement: Mapping[str, tuple[str, ...]] | None = None) -> Revision:
+    """Return the revision with its build marked as accepted; ``placement`` has each host's applications, if known."""
     entry = entry_of(revision, revision.build) or Accepted(build=revision.build)
     # A host that has missed a rollback still needs the former placement.
-    if not revision.is_rollback:
+    if placement is not None and not revision.is_rollback:
         entry = entry.model_copy(update={"placement": dict(placement), "pinned": ()})
     accepted = (*_others(revision, revision.build), entry)[-KEPT_PACKAGES:]
     return revision.model_copy(update={"accepted": accepted, "is_accepted": True, "is_sound": True, "failed_on": ()})
 
 
-def failing(revision: Revision, hosts: Collection[str], *, were_upgraded: bool) -> Revision:
+def mark_failed(revision: Revision, hosts: Collection[str], *, were_upgraded: bool) -> Revision:
     """Return the revision with its build marked as failed on these hosts.
 
     ``were_upgraded`` says that a host is unhealthy after it has installed the package. If no secret or setting has

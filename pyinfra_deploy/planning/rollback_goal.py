@@ -1,15 +1,14 @@
 """Choose the build to which a rollback returns the hosts of each package. No host is asked here."""
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
 
 from consul_docker_host.core.versions import version_key
 from pyinfra_deploy.inventory.data import Hosts
-from pyinfra_deploy.planning import former_release, revisions
-from pyinfra_deploy.planning.former_release import Histories, entries_of, good_releases, own_copy
+from pyinfra_deploy.planning import revisions
 from pyinfra_deploy.planning.plan import Refusal
 from pyinfra_deploy.planning.risks import listed
-from pyinfra_deploy.record.history import History, Release, Result
+from pyinfra_deploy.record.history import Histories, History, Release, Result, entries_of
 from pyinfra_deploy.record.revision import Accepted, Build, Revision, revision_of
 
 # Returns the user's command with another --to and, unless that is empty, another --limit.
@@ -41,15 +40,16 @@ class Choice:
 
     def offers(self, packages: Sequence[Histories]) -> Iterator[str]:
         """Yield the lines of advice after a refusal: the versions that --to accepts, and the command for one."""
-        for histories in filter(None, map(self._chosen, packages)):
+        for package in packages:
+            histories, revision = self._chosen(package), revisions.latest(package).revision
             usable = [each for each in entries_of(histories) if self._is_usable(histories, each)]
             numbers = sorted({each.number for each in usable}, key=version_key)
-            if not numbers:
+            if not (numbers and revision):
                 continue
             has_repository = any(self.hosts[name].get("cdh_repository_url") for name in histories)
             verb = "had" if has_repository else "kept"
             yield f"or choose with --to among the versions that the hosts have {verb}: {', '.join(numbers)}"
-            good = (each.number for each in good_releases(histories) if each.number in numbers)
+            good = (each.build.number for each in revision.accepted if each.build.number in numbers)
             if earlier := [each for each in good if any(_is_later(history, each) for history in histories.values())]:
                 limit = ",".join(histories) if len(packages) > 1 else ""
                 yield f"to return to {earlier[-1]}, run: {self.command_for(earlier[-1], limit)}"
@@ -63,7 +63,7 @@ class Choice:
 
     def _can_install(self, host: str, history: History, release: Release) -> bool:
         has_repository = bool(self.hosts[host].get("cdh_repository_url"))
-        return release.is_same(history.installed) or bool(own_copy(history, release, has_repository=has_repository))
+        return release.is_same(history.installed) or bool(history.own_copy(release, has_repository=has_repository))
 
 
 def require_served(goal: Goal) -> None:
@@ -108,7 +108,7 @@ class Goal:
     build: Build
     revision: Revision
     histories: Histories
-    is_guessed: bool
+    is_rebuilt: bool
 
     @property
     def entry(self) -> Accepted:
@@ -117,7 +117,7 @@ class Goal:
 
     def release(self, family: str = "") -> Release:
         """Return the build as an entry of history.json, for hosts of this family or of any."""
-        entries = (each for each in former_release.entries_of(self.histories) if family in {"", each.family})
+        entries = (each for each in entries_of(self.histories) if family in {"", each.family})
         unknown = Release(
             name=self.build.name,
             version=self.build.number,
@@ -126,7 +126,7 @@ class Goal:
             result=Result.FOUND,
             digest=self.build.digests.get(family, ""),
         )
-        return former_release.newest(each for each in entries if self.build.is_same(each.build)) or unknown
+        return _newest(each for each in entries if self.build.is_same(each.build)) or unknown
 
 
 def goals_of(packages: Sequence[Histories], version: str) -> list[Goal]:
@@ -140,37 +140,43 @@ def goals_of(packages: Sequence[Histories], version: str) -> list[Goal]:
         raise NoWayBackError("no host answers", "correct the cause, and try again")
     if goals := list(_named(packages, version) if version else _former(packages)):
         return goals
-    last = former_release.last_deploy(everyone)
+    last = max(entries_of(everyone), key=lambda each: each.time, default=None)
     what = f"version {version}" if version else "an earlier version that has served"
     remedy = REBUILD.format(last.name) if last else "deploy first"
     raise NoWayBackError(f"{what} is not in the record of {listed(list(everyone))}", remedy)
 
 
+def _newest(releases: Iterable[Release]) -> Release | None:
+    """Return the last release that has served; without one, the last of the others."""
+    return max(releases, key=lambda each: (each.result is Result.SERVED, each.time), default=None)
+
+
 def _named(packages: Sequence[Histories], version: str) -> Iterator[Goal]:
+    number = version.removeprefix("v")
     for histories in packages:
-        revision, is_guessed, _ = revisions.latest(histories)
-        release = former_release.named_release(histories, version)
+        revision, is_rebuilt, _ = revisions.latest(histories)
+        release = _newest(each for each in entries_of(histories) if number in {each.number, each.version})
         if revision and release:
             accepted = [each.build for each in revision.accepted if each.build.number == release.number]
             if revision_of(version):
                 accepted = [each for each in accepted if each.is_same(release.build)]
             build = accepted[-1] if accepted else release.build
-            yield Goal(build=build, revision=revision, histories=histories, is_guessed=is_guessed)
+            yield Goal(build=build, revision=revision, histories=histories, is_rebuilt=is_rebuilt)
 
 
 def _former(packages: Sequence[Histories]) -> Iterator[Goal]:
     found = [(histories, revisions.latest(histories)) for histories in packages]
     last_time = max((latest.revision.since for _, latest in found if latest.revision), default="")
-    for histories, (revision, is_guessed, conflict) in found:
+    for histories, (revision, is_rebuilt, conflict) in found:
         if conflict:
             reason = f"the records of {' and '.join(conflict)} conflict, because each has missed a deploy to the other"
             raise NoWayBackError(reason, REBUILD.format(revision.build.name) if revision else "deploy first")
         if revision and (revision.since == last_time or not revision.is_accepted or _is_last(revision, found)):
             _require_new_package(revision)
             if build := revisions.goal_of(revision):
-                if is_guessed:
+                if is_rebuilt:
                     _require_earlier(build, revision.build)
-                yield Goal(build=build, revision=revision, histories=histories, is_guessed=is_guessed)
+                yield Goal(build=build, revision=revision, histories=histories, is_rebuilt=is_rebuilt)
 
 
 def _is_last(revision: Revision, found: Sequence[tuple[Histories, revisions.Latest]]) -> bool:
@@ -196,7 +202,7 @@ def _require_earlier(goal: Build, last: Build) -> None:
         raise NoWayBackError(reason, f"deploy again to give all hosts {goal.number}")
 
 
-def choice_among(histories: Histories) -> str:
-    """Return which versions --to accepts for all of these hosts; empty if there is none."""
-    versions = ", ".join(former_release.kept_versions(histories.values()))
-    return versions and f"choose with --to among the versions that all hosts have kept: {versions}"
+def kept_versions(histories: Iterable[History]) -> list[str]:
+    """Return the versions whose packages all of these hosts have kept."""
+    kept = [{each.number for each in history.releases if each.file} for history in histories if history.releases]
+    return sorted(set.intersection(*kept), key=version_key) if kept else []

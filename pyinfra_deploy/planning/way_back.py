@@ -68,7 +68,7 @@ class WayBack:
         """The applications that may move back: they are not pinned, and all of their former hosts take part."""
         entry = self.goal.entry
         absent = {name for host, names in entry.placement.items() if host not in self.selections for name in names}
-        return set() if self.goal.is_guessed else set(self.required).difference(entry.pinned, absent)
+        return set() if self.goal.is_rebuilt else set(self.required).difference(entry.pinned, absent)
 
     def notes(self, fleet: Fleet) -> Iterator[str]:
         """Yield a line for each application that does not return to the hosts on which it ran."""

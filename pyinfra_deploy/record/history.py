@@ -98,6 +98,23 @@ class History:
         """Return whether this build is installed."""
         return self.installed is not None and build.is_same(self.installed.build)
 
+    def own_copy(self, release: Release, *, has_repository: bool = False) -> Release | None:
+        """Return the entry from which the host can install a release; None if there is none.
+
+        The host needs the kept file or a repository, because no host gets a package from another one.
+        """
+        own = [each for each in reversed(self.releases) if each.is_same(release)]
+        usable = [each for each in own if each.file] or (own if has_repository else [])
+        return next(iter(usable), None)
+
+
+type Histories = Mapping[str, History]
+
+
+def entries_of(histories: Histories) -> list[Release]:
+    """Return the entries of all hosts."""
+    return [each for history in histories.values() for each in history.releases]
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Cluster:

@@ -25,7 +25,6 @@ from host_program.consul.stored import identity
 from host_program.settings import load_host, membership
 from pyinfra_deploy.inventory import data
 from pyinfra_deploy.inventory.content import content_digest, package_files
-from pyinfra_deploy.planning import former_release
 from pyinfra_deploy.planning.rollback_goal import goals_of
 from pyinfra_deploy.record.history import History
 from pyinfra_deploy.record.past_secrets import past_in
@@ -196,9 +195,9 @@ def test_a_rollback_returns_to_the_kept_package_of_the_first_deploy(sample, to):
     history = history_in(sample)
     (goal,) = goals_of([{"server": history}], to)
     # Release 0.6.0 has written no revision.json.
-    assert goal.is_guessed == (sample.parent.name == "7ab1720e")
+    assert goal.is_rebuilt == (sample.parent.name == "7ab1720e")
     assert (goal.revision.build.number, goal.revision.is_accepted, goal.build.number) == ("1.1.0", True, "1.0.0")
-    assert former_release.own_copy(history, goal.release(history.family), has_repository=False) == history.recorded[0]
+    assert history.own_copy(goal.release(history.family)) == history.recorded[0]
 
 
 @opens("6ec8ff5d/releases")

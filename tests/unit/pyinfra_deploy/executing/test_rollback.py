@@ -7,10 +7,9 @@ from dataclasses import replace
 import pytest
 
 from consul_docker_host.core.run import run
-from pyinfra_deploy.executing.rollback import returning
+from pyinfra_deploy.executing.rollback import with_return_to
 from pyinfra_deploy.operations import digest_of
 from pyinfra_deploy.outcome import Outcome, State
-from pyinfra_deploy.planning import former_release
 from pyinfra_deploy.planning.hosts import Observed
 from pyinfra_deploy.remote import script
 from pyinfra_deploy.steps import releases
@@ -30,19 +29,19 @@ def test_the_deb_and_the_rpm_of_a_version_are_one_release():
 
 def test_without_a_kept_file_only_a_repository_helps():
     history = History(family="deb", recorded=(release("1.0", file=""),))
-    assert former_release.own_copy(history, release("1.0"), has_repository=False) is None
-    assert former_release.own_copy(history, release("1.0"), has_repository=True) == history.recorded[0]
+    assert history.own_copy(release("1.0"), has_repository=False) is None
+    assert history.own_copy(release("1.0"), has_repository=True) == history.recorded[0]
 
 
 def test_the_plan_has_the_applications_that_differ_between_two_kept_packages():
     found = Observed(compared=Outcome(host="a", state=State.PLANNED), started=("db", "news", "shop"))
     have = release("1.1", programs="same", applications={"db": "1", "shop": "2", "news": "1"})
     wanted = release("1.0", programs="same", applications={"db": "1", "shop": "1"})
-    seen = returning(found, have, wanted, None, is_settled=True)
+    seen = with_return_to(found, have, wanted, None, is_settled=True)
     assert (seen.applications, seen.restarts, seen.keeps_programs) == (("db", "shop"), ("shop",), True)
-    assert returning(found, have, wanted, "db", is_settled=True).applications == ("db",)
-    assert not returning(found, have, replace(wanted, programs="other"), None, is_settled=True).keeps_programs
-    assert returning(found, release("1.1"), wanted, None, is_settled=True).restarts is None
+    assert with_return_to(found, have, wanted, "db", is_settled=True).applications == ("db",)
+    assert not with_return_to(found, have, replace(wanted, programs="other"), None, is_settled=True).keeps_programs
+    assert with_return_to(found, release("1.1"), wanted, None, is_settled=True).restarts is None
 
 
 def write(directory, entries, *package, text=None):

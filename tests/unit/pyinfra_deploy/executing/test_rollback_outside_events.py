@@ -4,8 +4,10 @@ from dataclasses import replace
 
 import pytest
 
-from pyinfra_deploy.record.history import Release, Result
-from pyinfra_deploy.record.revision import Build
+from pyinfra_deploy.planning.revisions import latest
+from pyinfra_deploy.planning.rollback_goal import goals_of
+from pyinfra_deploy.record.history import History, Release, Result
+from pyinfra_deploy.record.revision import Build, Record
 from tests.support.simulation.fleet import SimulatedFleet
 from tests.support.simulation.host import UPLOADS
 from tests.support.simulation.stored import accept_hotfix, deploy_with_history_only, store_numbers_with_revision
@@ -294,3 +296,15 @@ def test_a_version_that_has_failed_on_one_host_is_not_proven_by_the_others(fleet
     ends(0, deploy_with_history_only(fleet, limit="a,b"))
     release(fleet, 1)
     assert rolled_back(fleet) == "1.1.0"
+
+
+def test_a_rollback_undoes_a_hotfix_on_a_host_whose_clock_is_behind():
+    def entry(version, time, result=Result.SERVED):
+        return Release(name="acme", version=version, family="deb", time=time, result=result)
+
+    recorded = (entry("1.0.0", "2"), entry("1.1.0", "4"))
+    revision = latest({"a": History(family="deb", recorded=recorded)}).revision
+    record = Record(revision=revision, seen="4")
+    history = History(family="deb", recorded=recorded, installed=entry("1.2.0", "3", Result.FOUND), record=record)
+    (goal,) = goals_of([{"a": history, "b": replace(history, installed=recorded[-1])}], "")
+    assert goal.build.number == "1.1.0"
