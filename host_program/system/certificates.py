@@ -14,15 +14,14 @@ BLOCK = re.compile(r"-----BEGIN CERTIFICATE-----([^-]*)-----END CERTIFICATE-----
 # The tags of DER (RFC 5280, section 4.1): the optional version, and a time whose year has two digits.
 VERSION, UTC_TIME = 0xA0, 0x17
 LONG_FORM = 0x80
+# The fields are the serial number, the algorithm, the issuer, the validity, the subject and the key.
+VALIDITY, PUBLIC_KEY = 3, 5
 
 
 def read_public_key(text: str) -> bytes:
     """Return the key of the first certificate in a text. Any other text stands for itself, without its white space."""
     try:
-        (_, whole), *_ = read_elements(binascii.a2b_base64(BLOCK.findall(text)[0]))
-        fields = read_elements(read_elements(whole)[0][1])
-        # After the version come the serial number, the algorithm, the issuer, the validity and the subject.
-        return fields[6 if fields[0][0] == VERSION else 5][1]
+        return _read_fields(binascii.a2b_base64(BLOCK.findall(text)[0]))[PUBLIC_KEY]
     except (IndexError, ValueError):
         return "".join(text.split()).encode()
 
@@ -42,16 +41,20 @@ def read_pem(text: str) -> list[Validity]:
 def read_der(certificate: bytes) -> Validity:
     """Return the validity of a certificate; raise ValueError if it is damaged."""
     try:
-        (_, whole), *_ = read_elements(certificate)
-        fields = read_elements(read_elements(whole)[0][1])
-        # After the version come the serial number, the algorithm and the issuer.
-        begin, end = read_elements(fields[4 if fields[0][0] == VERSION else 3][1])
+        begin, end = _read_elements(_read_fields(certificate)[VALIDITY])
         return Validity(_time(*begin), _time(*end))
     except (IndexError, ValueError):
         raise ValueError("is not a certificate") from None
 
 
-def read_elements(content: bytes) -> list[tuple[int, bytes]]:
+def _read_fields(certificate: bytes) -> list[bytes]:
+    """Return the signed fields of a certificate, without its version."""
+    (_, whole), *_ = _read_elements(certificate)
+    fields = _read_elements(_read_elements(whole)[0][1])
+    return [content for _, content in (fields[1:] if fields[0][0] == VERSION else fields)]
+
+
+def _read_elements(content: bytes) -> list[tuple[int, bytes]]:
     """Return the tag and the content of each element of a sequence."""
     found, at = [], 0
     while at < len(content):

@@ -84,6 +84,12 @@ def matching(host: Prefixed, *patterns: str) -> list[str]:
     return [path[len(host.root) :] for pattern in patterns for path in sorted(glob.glob(prefix + pattern))]
 
 
+def read_texts(host: Prefixed, *patterns: str) -> Iterator[str]:
+    """Yield the text of each regular file that matches a pattern; that of any other file is empty."""
+    for path in matching(host, *patterns):
+        yield (read_bytes(host.path(path)) or b"").decode("utf-8", "replace")
+
+
 def open_regular(path: str) -> BinaryIO:
     """Open a regular file; raise OSError for anything else, because reading a pipe or a device would never end."""
     # Opening a pipe waits for its other end, unless the call says otherwise.

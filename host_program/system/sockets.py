@@ -5,12 +5,12 @@ from __future__ import annotations
 import contextlib
 import re
 import select
+import struct
 import time
 from collections.abc import Iterator
 from itertools import islice
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from host_program.system import socket_diag
 from host_program.system.files import Prefixed, open_regular, read_text
 from host_program.system.process import run
 
@@ -27,6 +27,18 @@ PROCESS = re.compile(r'\("(.{1,15})",pid=(\d+),fd=\d+\)(?=,\("|\)(?:\s|$))')
 GROUP = re.compile(r"(?:^|\s)cgroup:(/[^\s\"]*)[^\"]*$")
 UNIT = re.compile(r"([^/\n]+\.(?:service|scope))(?=/|$)", re.MULTILINE)
 PAUSE_MS = 2
+
+# sock_diag(7), by which the kernel answers at once; reading /proc/net/tcp takes milliseconds.
+NETLINK_SOCK_DIAG, SOCK_DIAG_BY_FAMILY, NLM_F_REQUEST, ESTABLISHED = 4, 20, 1, 1
+# nlmsghdr and inet_diag_req_v2: any interface, no cookie.
+REQUEST = struct.Struct("=IHH8xBB2xI36s4x8s")
+# The type in nlmsghdr, then the state, ports, user and inode in inet_diag_msg.
+ANSWER = struct.Struct("=4xH10xxB2x4s56xII")
+NLM_F_DUMP, NLMSG_DONE, LISTEN = 0x300, 3, 10
+# The length and type in nlmsghdr, then the error of the last message, which is negative.
+HEADER = struct.Struct("=IH10xi")
+# The port, address and user in inet_diag_msg.
+LISTENER = struct.Struct("=20x2s2x16s40xI")
 
 
 class Listener(NamedTuple):
@@ -59,7 +71,7 @@ class Holder(NamedTuple):
 def read(root: str = "", *, process: int | None = None) -> Iterator[Listener]:
     """Yield every socket that listens for TCP, by the tables below ``root``; in our network, or that of a process."""
     # To print a table the kernel walks through all its buckets of connections, before each request to Consul.
-    if not root and process is None and (listed := socket_diag.listeners()) is not None:
+    if not root and process is None and (listed := list_by_netlink()) is not None:
         yield from map(Listener._make, listed)
         return
     for table in TABLES if process is None else (each.replace("/net/", f"/{process}/net/") for each in TABLES):
@@ -70,15 +82,6 @@ def read(root: str = "", *, process: int | None = None) -> Iterator[Listener]:
                     break
                 address, port = _endpoint(fields[1])
                 yield Listener(address, port, int(fields[7]))
-
-
-def _rows() -> Iterator[list[str]]:
-    """Yield the fields of every TCP socket: the second is its own place, the third that of the other end."""
-    for table in TABLES:
-        for line in read_text(table).splitlines()[1:]:
-            fields = line.split(None, 10)
-            if len(fields) > 7:
-                yield fields
 
 
 def addresses(host: Prefixed, port: int, users: frozenset[int] | None = None) -> set[str]:
@@ -112,7 +115,7 @@ def acceptor(link: socket.socket, place: tuple[Any, ...], seconds: float) -> int
     answered = select.poll()
     answered.register(link, select.POLLIN)
     while True:
-        taken = socket_diag.look_up(*ends) or _in_tables(ends)
+        taken = look_up_by_netlink(*ends) or _in_tables(ends)
         if taken is None:
             # A rule of the firewall has led it into a container, for which a program of its engine listens here.
             return owner(place)
@@ -128,7 +131,9 @@ def acceptor(link: socket.socket, place: tuple[Any, ...], seconds: float) -> int
 def _in_tables(ends: list[tuple[str, int]]) -> tuple[int, int] | None:
     """Return the user and the inode of the socket with these ends, its own first."""
     ports = [f":{port:04X}" for _, port in ends]
-    same_ports = (each for each in _rows() if each[1].endswith(ports[0]) and each[2].endswith(ports[1]))
+    # The second field is a socket's own end, and the third the other one.
+    rows = (line.split(None, 10) for table in TABLES for line in read_text(table).splitlines()[1:])
+    same_ports = (each for each in rows if len(each) > 9 and each[1].endswith(ports[0]) and each[2].endswith(ports[1]))
     found = (each for each in same_ports if [_endpoint(each[1]), _endpoint(each[2])] == ends)
     return next(((int(each[7]), int(each[9])) for each in found), None)
 
@@ -149,11 +154,11 @@ def _list_holders(ports: tuple[int, ...], seconds: float, root: str) -> list[Hol
     if not shown.is_ok:
         # iproute2 before 5.8 has no such option.
         shown = run("ss", "-Hlntup", wanted, seconds=seconds)
-    found = (_holder(line, root) for line in shown.out.split("\n"))
+    found = (_parse_holder(line, root) for line in shown.out.split("\n"))
     return [each for each in found if each and each.port in ports]
 
 
-def _holder(line: str, root: str = "") -> Holder | None:
+def _parse_holder(line: str, root: str) -> Holder | None:
     """Parse a line of ss: protocol, state, two queues, both addresses, then the processes and the control group."""
     fields = line.split(None, 6)
     address, _, port = fields[4].rpartition(":") if len(fields) > 4 else ("", "", "")
@@ -192,3 +197,55 @@ def _endpoint(text: str) -> tuple[str, int]:
     words = [bytes.fromhex(number[at : at + 8])[::-1] for at in range(0, len(number), 8)]
     family = socket.AF_INET if len(words) == 1 else socket.AF_INET6
     return socket.inet_ntop(family, b"".join(words)).removeprefix("::ffff:"), int(port, 16)
+
+
+def list_by_netlink() -> list[tuple[str, int, int]] | None:
+    """Return address, port and user of each listening socket; None if the kernel does not tell."""
+    import socket  # noqa: PLC0415 - see _endpoint
+
+    found = []
+    try:
+        with socket.socket(socket.AF_NETLINK, socket.SOCK_DGRAM, NETLINK_SOCK_DIAG) as kernel:
+            kernel.settimeout(1)
+            for family, size in ((socket.AF_INET, 4), (socket.AF_INET6, 16)):
+                head = (REQUEST.size, SOCK_DIAG_BY_FAMILY, NLM_F_REQUEST | NLM_F_DUMP)
+                kernel.send(REQUEST.pack(*head, family, socket.IPPROTO_TCP, 1 << LISTEN, b"", b""))
+                for port, packed, user in map(LISTENER.unpack_from, _dump(kernel)):
+                    address = socket.inet_ntop(family, packed[:size]).removeprefix("::ffff:")
+                    found.append((address, int.from_bytes(port, "big"), user))
+    except (OSError, struct.error):
+        return None
+    return found
+
+
+def _dump(kernel: socket.socket) -> Iterator[bytes]:
+    """Yield the messages of one answer; raise OSError if it is an error, or not the kernel's."""
+    while True:
+        data, (sender, _) = kernel.recvfrom(65536)
+        while data:
+            length, kind, error = HEADER.unpack_from(data)
+            if (sender, kind, error) == (0, NLMSG_DONE, 0):
+                return
+            if (sender, kind) != (0, SOCK_DIAG_BY_FAMILY):
+                raise OSError("no list of sockets")
+            yield data[:length]
+            data = data[(length + 3) & ~3 :]
+
+
+def look_up_by_netlink(own: tuple[str, int], other: tuple[str, int]) -> tuple[int, int] | None:
+    """Return the user and the inode of the socket with these ends; None if the kernel does not tell."""
+    import socket  # noqa: PLC0415 - see _endpoint
+
+    family = socket.AF_INET6 if ":" in own[0] else socket.AF_INET
+    ports = struct.pack("!HH", own[1], other[1])
+    try:
+        ends = ports + b"".join(socket.inet_pton(family, end[0]).ljust(16, b"\0") for end in (own, other))
+        head = (REQUEST.size, SOCK_DIAG_BY_FAMILY, NLM_F_REQUEST)
+        with socket.socket(socket.AF_NETLINK, socket.SOCK_DGRAM, NETLINK_SOCK_DIAG) as kernel:
+            kernel.send(REQUEST.pack(*head, family, socket.IPPROTO_TCP, 1 << ESTABLISHED, ends, b"\xff" * 8))
+            answer, (sender, _) = kernel.recvfrom(4096, socket.MSG_DONTWAIT)
+        kind, state, found, user, inode = ANSWER.unpack_from(answer)
+    except (OSError, struct.error):
+        return None
+    # Without such a connection, the kernel describes the socket that listens at the port.
+    return (user, inode) if (sender, kind, state, found) == (0, SOCK_DIAG_BY_FAMILY, ESTABLISHED, ports) else None

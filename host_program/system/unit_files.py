@@ -37,7 +37,10 @@ VARIABLE = re.compile(r"\$\$|\$\{([A-Za-z_]\w*)\}")
 WHOLE_VARIABLE = re.compile(r"\$([A-Za-z_]\w*)")
 SPECIFIER = re.compile(r"%(.)")
 ESCAPED = {"a": "\a", "b": "\b", "f": "\f", "n": "\n", "r": "\r", "t": "\t", "v": "\v", "s": " "}
-ESCAPE = re.compile(r"x([0-9a-fA-F]{2})|([0-7]{3})|u([0-9a-fA-F]{4})")
+ESCAPE = re.compile(r"\\(?:x([0-9a-fA-F]{2})|([0-7]{3})|u([0-9a-fA-F]{4})|(.))", re.DOTALL)
+# A word consists of parts in double quotes, in single quotes, and without quotes. The last quote may be missing.
+PART = re.compile(r""" "((?:\\.|[^"])*)"? | '((?:\\.|[^'])*)'? | ((?:\\.|[^\s"'])+) """, re.DOTALL | re.VERBOSE)
+WORD = re.compile(f"(?:{PART.pattern})+", PART.flags)
 LINE_LIMIT = 1024 * 1024
 
 
@@ -57,7 +60,7 @@ class Entry(NamedTuple):
 
 
 class UnitFile(NamedTuple):
-    """A unit with its drop-ins: the path of its own file (empty: only drop-ins), and all lines in systemd's order."""
+    """A unit with its drop-ins: the path of its own file and all lines in systemd's order."""
 
     name: str
     path: str
@@ -123,42 +126,23 @@ def split(text: str, *, has_escapes: bool = True) -> list[tuple[str, bool]]:
 
     A backslash before a letter is an escape, as in C, or without ``has_escapes`` only keeps the next character.
     """
-    words: list[tuple[str, bool]] = []
-    word, quote, is_word, is_quoted = "", "", False, False
-    at = 0
-    while at < len(text):
-        character = text[at]
-        at += 1
-        if character == "\\" and at < len(text):
-            part, at = _unescape(text, at) if has_escapes else (text[at], at + 1)
-            word, is_word = word + part, True
-        elif quote:
-            if character == quote:
-                quote = ""
-            else:
-                word += character
-        elif character in "\"'":
-            quote, is_word, is_quoted = character, True, True
-        elif character.isspace():
-            if is_word:
-                words.append((word, is_quoted))
-            word, is_word, is_quoted = "", False, False
-        else:
-            word, is_word = word + character, True
-    return [*words, (word, is_quoted)] if is_word else words
+    words = []
+    for word in WORD.finditer(text):
+        parts = (part[1] or part[2] or part[3] or "" for part in PART.finditer(word[0]))
+        plain = (ESCAPE.sub(_unescape if has_escapes else lambda escape: escape[0][1:], part) for part in parts)
+        words.append(("".join(plain), word[1] is not None or word[2] is not None))
+    return words
 
 
-def _unescape(text: str, at: int) -> tuple[str, int]:
-    code = ESCAPE.match(text, at)
-    if code:
-        digits = code[1] or code[2] or code[3]
-        return chr(int(digits, 8 if code[2] else 16)), code.end()
-    return ESCAPED.get(text[at], text[at]), at + 1
+def _unescape(escape: re.Match[str]) -> str:
+    if escape[4]:
+        return ESCAPED.get(escape[4], escape[4])
+    return chr(int(escape[1] or escape[2] or escape[3], 8 if escape[2] else 16))
 
 
 def expand_specifiers(text: str, specifiers: dict[str, str]) -> str:
     """Replace systemd's % specifiers; one that is not known is kept."""
-    return SPECIFIER.sub(lambda match: specifiers.get(match[1], match[0]), text) if "%" in text else text
+    return SPECIFIER.sub(lambda match: specifiers.get(match[1], match[0]), text)
 
 
 def specifiers_of(unit: str) -> dict[str, str]:
