@@ -1,9 +1,4 @@
-"""Observe everything on which the guard's rules depend. Nothing is written.
-
-A container may register a check that makes Consul fetch from either, and read the answer, so the guard closes both to
-Consul's user unless they are needed. The text of the settings is searched, not their parsed values: a sign of use
-counts in any key, in a file of variables, and in a file that does not parse.
-"""
+"""Observe everything on which the guard's rules depend. Nothing is written."""
 
 from __future__ import annotations
 
@@ -13,120 +8,63 @@ import time
 from typing import NamedTuple
 
 from host_program import state
-from host_program.consul import access, account
-from host_program.firewall import bridges, engines, interfaces, port_facts
-from host_program.firewall.engines import texts
+from host_program.consul import access
+from host_program.firewall import consul_user, interfaces, port_facts
+from host_program.firewall.bridges import ENGINE_NAME, Bridge, Names, survey
+from host_program.firewall.consul_user import ConsulUser
 from host_program.settings import Host
-from host_program.system import sockets, unit_files
-from host_program.system.files import read_text
+from host_program.system import docker, sockets
+from host_program.system.files import Prefixed, matching, read_text, read_texts
 
-UNIT = "consul.service"
-FILES = (
-    "/etc/consul.d/*",
-    # Without join.json, which has what RETRY_JOIN says.
-    f"{state.CONSUL_BELOW}/[!j]*",
-    f"{state.CONSUL_ABOVE}/[!j]*",
-    "/etc/default/consul",
-    "/etc/sysconfig/consul",
-    f"/etc/systemd/system/{UNIT}.d/*",
-)
-# The file of HashiCorp's package has a commented example for each cloud.
-COMMENT = r"(?m)^[ \t]*(#|;|//|/\*[^*\n]*\*/[ \t]*$).*"
-# The command line names files that are not read here, so they may use anything.
-ELSEWHERE = r"""-config-(dir|file)[= \t]+["']?/(etc/consul[^.\n]|etc/[^c\n]|[^e\n])"""
-CLOUD = (
-    # To join; as certificate authority or to log in to Vault; by a variable; by the address of the service.
-    r"(?<![\w-])provider=",
-    r'(ca_provider|type)"?[ \t]*[=:][ \t]*"(aws|azure|gcp)',
-    r"(?<![a-z0-9])(aws|azure|google)_\w{0,200}=",
-    r"169\.254\.(0\.23|1(69|70)\.)|fd00:(ec2|c1|100):|a9fe:a9fe",
-)
-API = (
-    r'watches"?[ \t]*[=:{]',
-    r'script_checks"?[ \t]*[=:][ \t]*"?true',
-    r"""script-checks([^a-z0-9=-]|=["']?(t|1)|$)""",
-    # Many units reload and stop Consul by its command.
-    r'^[ \t]*Exec(Reload|Stop|Start).*consul"?[ \t]+(\\|reload|leave|members|info|operator|kv|lock|maint|join|event)',
-)
 # A container that had a port of the cluster this recently still counts: it may be restarting, or Docker is.
 PUBLISHED_SECONDS = 600
 # Two networks of Kubernetes hand packets from one interface to another, so routes do not show where one came from.
 REDIRECTING = ("cilium_host", "bpfin.cali")
 
-
-def find_consul_users(host: Host) -> tuple[int | None, int | None]:
-    """Return the UID to restrict, and the UID of the agent; None where there is no such user.
-
-    They differ if the unit names a user that is not known yet, such as one of a directory service.
-    """
-    unit = unit_files.load(host, host.built_in.consul_unit)
-    name = unit.last("User") if unit else ""
-    owner = _uid(host, account.CONSUL if name in {"", "root"} else name)
-    return _uid(host, account.CONSUL) if owner is None else owner, owner
-
-
-def settings_text(host: Host) -> str:
-    """Return Consul's files and its unit, without comments."""
-    unit = unit_files.load(host, UNIT)
-    lines = [f"{entry.key}={entry.value}" for entry in (unit.entries if unit else ())]
-    return re.sub(COMMENT, "", "\n".join((*texts(host, *FILES), *lines)))
+# Where container engines name their bridges.
+IN_JSON = r'"(?:bridge|network_interface)"\s*:\s*"([^"]*)"'
+DOCKER_FILES = (docker.DAEMON_JSON, docker.SNAP_DAEMON_JSON)
+PODMAN_FILES = "/etc/containers/networks/*.json"
+# The interface of a macvlan network is not a bridge of containers.
+PODMAN_BRIDGE = r'"driver"\s*:\s*"bridge"'
+OTHER_FILES = {
+    "/etc/cni/net.d/*.conf*": IN_JSON,
+    "/opt/cni/config/*.conf*": IN_JSON,
+    "/etc/nomad.d/*.hcl": r'(?m)^[ \t]*bridge_network_name\s*=\s*"([^"]*)"',
+    "/etc/default/lxc-net": r'(?m)^LXC_BRIDGE="?([^"\n]*)"?$',
+}
+# Each network has a directory of its name there.
+OTHER_DIRECTORIES = ("/var/lib/lxd/networks/*", "/var/lib/incus/networks/*", "/var/snap/lxd/common/lxd/networks/*")
 
 
-def uses_cloud(host: Host, text: str) -> bool:
-    """Return whether Consul needs the metadata service."""
-    # Before Consul starts, root asks the cloud in its place (consul/rendering/autojoin.py).
-    asks_itself = "provider=" in host.values["RETRY_JOIN"] and not state.CLOUD_SERVERS.exists(host)
-    return asks_itself or _has_any(text, *CLOUD)
+class Kernel(NamedTuple):
+    """What the kernel can tell of a packet; rules.py says what each value does."""
 
-
-def uses_api(host: Host, text: str) -> bool:
-    """Return whether Consul calls its own API, or another unit of its user may, such as its snapshot agent."""
-    port, address = host.built_in.http_port, re.escape(host.built_in.address)
-    calls = (rf"^[ \t]*Exec(Reload|Stop|Start).*:{port}", rf"https?://(localhost|127\.[0-9.]+|{address}):{port}")
-    others = (read_text(host.path(f"/etc/systemd/system/{name}")) for name in unit_files.names(host) if name != UNIT)
-    return _has_any(text, *API, *calls) or any(re.search(r'(?m)^User="?consul"?[ \t]*$', each) for each in others)
-
-
-def _has_any(text: str, *patterns: str) -> bool:
-    return any(re.search(each, text, re.IGNORECASE | re.MULTILINE | re.ASCII) for each in (ELSEWHERE, *patterns))
-
-
-def _uid(host: Host, name: str) -> int | None:
-    if name.isdecimal():
-        return int(name)
-    # The host's own file comes first, because it may be below a prefix.
-    local = re.search(rf"(?m)^{re.escape(name)}:[^:\n]*:(\d+):", read_text(host.path("/etc/passwd")))
-    if local:
-        return int(local[1])
-    found = account.find(name)
-    return found.user if found else None
+    has_veth_uplinks: bool
+    checks_veth_sources: bool
+    accepts_source_routes: bool
+    names_listeners: bool
 
 
 class Facts(NamedTuple):
     """What the host is like."""
 
     network: interfaces.Network
-    names: bridges.Names = bridges.Names()
+    names: Names
     # The new text of state.DOCKER_BRIDGES, if Docker was asked.
-    docker_answer: str = ""
-    access: str = access.OPEN
-    has_existing_consul: bool = False
-    uid: int | None = None
-    owner: int | None = None
-    uses_cloud: bool = False
-    uses_api: bool = False
+    docker_answer: str
+    access: str
+    has_existing_consul: bool
+    consul_user: ConsulUser
     # Whether a container has a port of the cluster now, and the seconds since that was last recorded.
-    is_published: bool = False
-    published_age: float = PUBLISHED_SECONDS
-    local_networks_only: bool = False
-    is_refusing: bool = False
-    is_container: bool = False
-    redirects_packets: bool = False
+    is_published: bool
+    published_age: float
+    local_networks_only: bool
+    is_refusing: bool
     # The interfaces, or "all", that take packets with an address of this host as their source.
-    accepting_local: frozenset[str] = frozenset()
-    accepts_source_routes: bool = False
-    names_listeners: bool = True
-    ports: port_facts.PortFacts = port_facts.PortFacts()
+    accepting_local: frozenset[str]
+    kernel: Kernel
+    ports: port_facts.PortFacts
 
 
 def observe(host: Host, *, local_networks_only: bool | None = None) -> Facts:
@@ -134,13 +72,10 @@ def observe(host: Host, *, local_networks_only: bool | None = None) -> Facts:
     if local_networks_only is None:
         local_networks_only = state.LOCAL_NETWORKS_ONLY.exists(host)
     network = interfaces.observe(with_ipv6_routes=local_networks_only)
-    present, _ = bridges.survey(network, host.built_in.interface)
-    names, docker_answer = engines.observe(host, present)
+    present, _ = survey(network, host.built_in.interface)
+    names, docker_answer = _observe_engines(host, present)
     level = _access_level(host)
-    # A pre-existing Consul may use the cloud and its API in ways that are not seen here, so it is not restricted.
     is_existing = state.EXISTING_CONSUL.exists(host)
-    uid, owner = (None, None) if is_existing else find_consul_users(host)
-    text = "" if uid is None else settings_text(host)
     devices = ("all", *(each.name for each in present))
     return Facts(
         network=network,
@@ -148,21 +83,16 @@ def observe(host: Host, *, local_networks_only: bool | None = None) -> Facts:
         docker_answer=docker_answer,
         access=level,
         has_existing_consul=is_existing,
-        uid=uid,
-        owner=owner,
-        uses_cloud=uses_cloud(host, text),
-        uses_api=level not in access.WRITING and uses_api(host, text),
+        # A pre-existing Consul may use the cloud and its API in ways that are not seen here, so it is not restricted.
+        consul_user=ConsulUser() if is_existing else consul_user.observe(host, level),
         is_published=is_published(host),
         published_age=_published_age(host),
         local_networks_only=local_networks_only,
         is_refusing=state.REFUSED_CONTAINERS.exists(host),
-        is_container=os.path.exists(host.path("/run/systemd/container")),
-        redirects_packets=any(os.path.exists(host.path(f"/sys/class/net/{name}")) for name in REDIRECTING),
         accepting_local=frozenset(
-            each for each in devices if _sysctl(host, f"net/ipv4/conf/{each}/accept_local") == "1"
+            name for name in devices if _sysctl(host, f"net/ipv4/conf/{name}/accept_local") == "1"
         ),
-        accepts_source_routes=_sysctl(host, "net/ipv4/conf/all/accept_source_route") != "0",
-        names_listeners=_names_listeners(host),
+        kernel=_observe_kernel(host),
         ports=port_facts.observe(host, network),
     )
 
@@ -194,15 +124,55 @@ def _access_level(host: Host) -> str:
     return last_valid or access.level(host)
 
 
-def _names_listeners(host: Host) -> bool:
-    """Return whether the kernel names the user of each listening socket.
-
-    Before 5.14 it does not for Multipath TCP, by which programs in Go listen: https://go.dev/doc/go1.24#net
-    """
+def _observe_kernel(host: Host) -> Kernel:
+    is_container = os.path.exists(host.path("/run/systemd/container"))
+    redirects_packets = any(os.path.exists(host.path(f"/sys/class/net/{name}")) for name in REDIRECTING)
     release = re.match(r"(\d+)\.(\d+)", _sysctl(host, "kernel/osrelease"))
     is_old = release is not None and (int(release[1]), int(release[2])) < (5, 14)
-    return not (is_old and _sysctl(host, "net/mptcp/enabled") == "1")
+    return Kernel(
+        has_veth_uplinks=is_container,
+        checks_veth_sources=not is_container and not redirects_packets,
+        accepts_source_routes=_sysctl(host, "net/ipv4/conf/all/accept_source_route") != "0",
+        # Before 5.14 it does not name the user of a listening socket for Multipath TCP, by which programs in Go listen:
+        # https://go.dev/doc/go1.24#net
+        names_listeners=not (is_old and _sysctl(host, "net/mptcp/enabled") == "1"),
+    )
 
 
 def _sysctl(host: Host, name: str) -> str:
     return read_text(host.path(f"/proc/sys/{name}"), 100).strip()
+
+
+def _observe_engines(host: Prefixed, bridges: list[Bridge]) -> tuple[Names, str]:
+    """Return what the engines call their bridges, and the new text of state.DOCKER_BRIDGES if Docker was asked."""
+    unusual = [each for each in bridges if not ENGINE_NAME.fullmatch(each.name)]
+    if not unusual:
+        return Names(), ""
+    podman = (text for text in read_texts(host, PODMAN_FILES) if re.search(PODMAN_BRIDGE, text))
+    publishing = {name for text in (*read_texts(host, *DOCKER_FILES), *podman) for name in re.findall(IN_JSON, text)}
+    routing = {os.path.basename(path) for path in matching(host, *OTHER_DIRECTORIES)}
+    for files, pattern in OTHER_FILES.items():
+        routing.update(name for text in read_texts(host, files) for name in re.findall(pattern, text))
+    of_docker, answer = _named_by_docker(host, [each for each in unusual if each.name not in publishing | routing])
+    return Names(frozenset(publishing | of_docker), frozenset(routing)), answer
+
+
+def _named_by_docker(host: Prefixed, bridges: list[Bridge]) -> tuple[set[str], str]:
+    """Ask Docker only if a bridge is new or an unnamed one has other ports, and once a minute if it does not answer.
+
+    The first line of the file says what was there at the last request; the names follow.
+    """
+    asked, *lines = state.DOCKER_BRIDGES.read(host).splitlines() or [""]
+    names = set(lines)
+    silent = f"no answer {int(time.time() / 60)}"
+    is_unchanged = asked in {_describe_bridges(bridges, names), silent}
+    if not any(each.ports for each in bridges) or is_unchanged or not docker.may_ask():
+        return names, ""
+    answer = docker.bridge_names(host)
+    names = names if answer is None else answer
+    asked = silent if answer is None else _describe_bridges(bridges, names)
+    return names, "".join(f"{line}\n" for line in (asked, *sorted(names)))
+
+
+def _describe_bridges(bridges: list[Bridge], names: set[str]) -> str:
+    return " ".join(f"{each.number}:{'' if each.name in names else ','.join(each.ports)}" for each in bridges)

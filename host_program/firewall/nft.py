@@ -78,7 +78,7 @@ def compare(policy: Policy, tables: dict[str, str]) -> Comparison:
         if not done.is_ok:
             return Comparison(is_current=False, has_answered=done.code != TIMED_OUT)
         listed[family] = done.out
-    found = re.sub(r'skuid "?consul"?', f"skuid {policy.uid}", listed["ip"] + listed.get("ip6", ""))
+    found = re.sub(r'skuid "?consul"?', f"skuid {policy.consul_user.uid}", listed["ip"] + listed.get("ip6", ""))
     is_same = _rules_of(found) == _rules_of(tables["ip"] + tables.get("ip6", ""))
     is_same = is_same and _outline(listed.get("bridge", "")) == _outline(tables.get("bridge", ""))
     stopped = set(re.findall(r'iifname "([^"]*)".* counter packets [1-9]', found))

@@ -6,7 +6,8 @@ from typing import NamedTuple
 
 from host_program.consul import access
 from host_program.firewall.bridges import Bridges, as_number, classify
-from host_program.firewall.facts import PUBLISHED_SECONDS, Facts
+from host_program.firewall.consul_user import ConsulUser
+from host_program.firewall.facts import PUBLISHED_SECONDS, Facts, Kernel
 from host_program.firewall.port_facts import PortFacts
 from host_program.settings import Host
 
@@ -24,16 +25,10 @@ class Policy(NamedTuple):
     is_dns_only: bool
     # Why all containers reach the ports of the cluster: "living" (a pre-existing Consul), "published", or empty.
     cluster_open: str
-    has_veth_uplinks: bool
-    checks_veth_sources: bool
     # The networks from which dnsmasq takes queries; None: all.
     local_networks: tuple[str, ...] | None
-    uid: int | None
-    owner: int | None
-    is_cloud_closed: bool
-    is_api_closed: bool
-    names_listeners: bool
-    accepts_source_routes: bool
+    consul_user: ConsulUser
+    kernel: Kernel
     is_refusing: bool
     ports: PortFacts
 
@@ -59,15 +54,9 @@ def decide(host: Host, facts: Facts) -> Policy:
         bridges=bridges._replace(networks=networks, gateways=gateways),
         is_dns_only=facts.access == access.NAMES_ONLY,
         cluster_open="living" if facts.has_existing_consul else "published" if is_published else "",
-        has_veth_uplinks=facts.is_container,
-        checks_veth_sources=not facts.is_container and not facts.redirects_packets,
         local_networks=local_networks if facts.local_networks_only else None,
-        uid=facts.uid,
-        owner=facts.owner,
-        is_cloud_closed=facts.uid is not None and not facts.uses_cloud,
-        is_api_closed=facts.uid is not None and facts.access not in access.WRITING and not facts.uses_api,
-        names_listeners=facts.names_listeners,
-        accepts_source_routes=facts.accepts_source_routes,
+        consul_user=facts.consul_user,
+        kernel=facts.kernel,
         is_refusing=facts.is_refusing,
         ports=facts.ports,
     )

@@ -1,15 +1,22 @@
-"""The rules of the guard, as nft reads them; template.py explains the notation.
+"""The rules of the guard, as nft reads them.
 
 The kernel accepts packets for our address on any interface. These tables drop them unless they come from the host
 itself or from a bridge of containers. Each name has a rule of its own, because an old nft has no wildcards in sets.
-Rules are written as nft prints them, because nft.py compares the two.
+Rules are written as nft prints them, because nft.py compares the two. The templates have this notation:
+
+# text             a comment
+$name              a value; if it is a tuple, the line is repeated for each item
+%if a !b ... %end    only if a is true and b is not
+%for a b in c ... %end
+%use name          the lines of another template
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection
+import re
+from collections.abc import Collection, Iterator, Mapping
+from typing import Any
 
-from host_program.firewall import template
 from host_program.firewall.bridges import DEFAULT_BRIDGES
 from host_program.firewall.policy import Policy
 
@@ -330,6 +337,8 @@ PARTS = {
     """,
 }
 
+VARIABLE = re.compile(r"\$(\w+)")
+
 
 def render(policy: Policy, missing: Collection[str] = ()) -> dict[str, str]:
     """Return the tables by their family, without the FEATURES that are ``missing``."""
@@ -342,6 +351,8 @@ def render(policy: Policy, missing: Collection[str] = ()) -> dict[str, str]:
         **policy._asdict(),
         **bridges._asdict(),
         **policy.ports._asdict(),
+        **policy.consul_user._asdict(),
+        **policy.kernel._asdict(),
         **PARTS,
         **has,
         "table": TABLE,
@@ -354,12 +365,12 @@ def render(policy: Policy, missing: Collection[str] = ()) -> dict[str, str]:
         "containers": containers,
         "publishing": tuple(name for name in containers if name not in bridges.routed),
         "pair_kinds": pair_kinds,
-        "container_kinds": ("bridge",) if policy.has_veth_uplinks else ("bridge", *pair_kinds),
+        "container_kinds": ("bridge",) if policy.kernel.has_veth_uplinks else ("bridge", *pair_kinds),
         "gateway_set": f"{{ {', '.join(bridges.gateways)} }}" if bridges.gateways[1:] else policy.address,
         "local_networks_only": policy.local_networks is not None,
         "has_private_ports": policy.ports.private or policy.ports.random,
-        "has_uid": policy.uid is not None,
-        "has_owner": policy.owner is not None,
+        "has_uid": policy.consul_user.uid is not None,
+        "has_owner": policy.consul_user.owner is not None,
     }
 
     def table(family: str, text: str) -> str:
@@ -372,7 +383,59 @@ def render(policy: Policy, missing: Collection[str] = ()) -> dict[str, str]:
             "entrances": tuple(each for each in policy.ports.entrances if (":" in each[1]) == is_ipv6),
             "tracks_connections": has["connections"] and not is_ipv6,
         }
-        return template.render(text, {**values, **own})
+        return _render_template(text, {**values, **own})
 
     tables = (("ip", IPV4, True), ("ip6", IPV6, has["metadata"]), ("bridge", BRIDGE, has["questions"]))
     return {family: table(family, text) for family, text, is_supported in tables if is_supported}
+
+
+def _render_template(template: str, values: Mapping[str, Any]) -> str:
+    """Return the text, indented by its braces."""
+    text, depth = "", 0
+    for line in _expand(_lines(template), values):
+        depth -= line == "}"
+        text += f"{'    ' * depth}{line}\n"
+        depth += line.endswith("{")
+    return text
+
+
+def _lines(template: str) -> list[str]:
+    return [line for line in map(str.strip, template.splitlines()) if line and not line.startswith("#")]
+
+
+def _expand(template: list[str], values: Mapping[str, Any]) -> Iterator[str]:
+    lines = iter(template)
+    for line in lines:
+        word, *names = line.split()
+        if word == "%use":
+            yield from _expand(_lines(values[names[0]]), values)
+        elif word == "%if":
+            body = _block(lines)
+            if all(bool(values[name.lstrip("!")]) != name.startswith("!") for name in names):
+                yield from _expand(body, values)
+        elif word == "%for":
+            body, (*variables, _, source) = _block(lines), names
+            for item in values[source]:
+                yield from _expand(body, {**values, **dict(zip(variables, item if variables[1:] else [item]))})
+        else:
+            yield from _fill(line, values)
+
+
+def _block(lines: Iterator[str]) -> list[str]:
+    """Take the lines up to the matching %end."""
+    body, depth = [], 1
+    for line in lines:
+        depth += line.startswith(("%if", "%for")) - (line == "%end")
+        if not depth:
+            break
+        body.append(line)
+    return body
+
+
+def _fill(line: str, values: Mapping[str, Any]) -> list[str]:
+    pattern = VARIABLE.split(line)
+    texts = [pattern[0]]
+    for name, rest in zip(pattern[1::2], pattern[2::2]):
+        items = values[name] if isinstance(values[name], tuple) else (values[name],)
+        texts = [f"{text}{item}{rest}" for text in texts for item in items]
+    return texts
