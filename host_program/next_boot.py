@@ -17,9 +17,8 @@ from host_program.consul.config.effective import Effective
 from host_program.consul.config.unit import PACKAGED_UNIT
 from host_program.consul.rendering import autojoin, recursors, render, reserved_ports
 from host_program.consul.stored import data, identity
-from host_program.dns import dnsmasq_conf, resolv_conf
+from host_program.dns import dnsmasq_conf, resolv_conf, resolved
 from host_program.dns import plan as dns_plan
-from host_program.dns.backends import resolved
 from host_program.dns.files import saved_path
 from host_program.dns.mode import Mode
 from host_program.firewall import monitor

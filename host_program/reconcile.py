@@ -154,7 +154,7 @@ class Reconciliation:
                 yield from dnsmasq.changes
             if dnsmasq.local_networks_only != first.local_networks_only:
                 yield from self._guard(dnsmasq)
-        yield from dns_plan.resolver(self.host, dnsmasq).changes
+        yield from dns_plan.resolver(self.host, dnsmasq)
         if dnsmasq.holder and self.mode is Mode.PACKAGE:
             text = f"dnsmasq does not answer at {built_in.address}, because {dnsmasq.holder} listens there"
             say(f"{PROGRAM}: {text}; {PROGRAM} check reports how to change that")

@@ -57,7 +57,7 @@ def resolver(host: Host, arguments: list[str]) -> int:
             before = _watched(host)
             planned = plan.follow(host)
             planned, is_ok = (planned, execute(planned.changes)) if planned else _update(host)
-        is_ok &= execute(queries.if_answered(plan.resolver(host, planned).changes))
+        is_ok &= execute(queries.if_answered(plan.resolver(host, planned)))
         execute(plan.restart(host))
         if not is_ok or _watched(host) == before:
             break

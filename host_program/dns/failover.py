@@ -1,6 +1,7 @@
 """Ask several name servers as glibc does: in their order, and the next one after an error or a timeout.
 
 The client's own timeout runs meanwhile, so all servers share one deadline, which comes before that timeout.
+The packets are those of https://www.rfc-editor.org/rfc/rfc1035#section-4.
 """
 
 from __future__ import annotations
@@ -8,16 +9,23 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import socket
+import struct
 import time
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 
-from host_program.dns import packets
-from host_program.system.dns_client import HEADER
+from host_program.system.dns_client import HEADER, REFUSED, SERVER_FAILURE, end_of_name
 
 # dnsmasq forgets a query after this time.
 LONGEST = 10.0
 # The first pause before a query is sent again; and how long a server that has missed a deadline is waited for.
 SHORT = 0.25
+
+NO_NAME, NOT_IMPLEMENTED = 3, 4
+AUTHORITATIVE, RECURSION_AVAILABLE = 0x0400, 0x0080
+# What follows the name of a record: its type, class and TTL, and the size of its data.
+RECORD = struct.Struct("!2HIH")
+OPTION = struct.Struct("!2H")
+EDNS, COOKIE = 41, 10
 
 
 class Server:
@@ -85,7 +93,7 @@ class Lookup:
     """One query, and the servers that have been asked for it."""
 
     def __init__(self, query: bytes, sources: Sequence[Sequence[Server]], seconds: float) -> None:
-        self._query, self._sources = packets.remove_cookie(query), sources
+        self._query, self._sources = remove_cookie(query), sources
         self._begin = time.monotonic()
         self._deadline = self._begin + seconds
         self._asked: dict[Server, asyncio.Future[bytes]] = {}
@@ -102,15 +110,15 @@ class Lookup:
             for server in source:
                 reply = self._ask(server)
                 await server.wait(reply, self._begin, self._deadline)
-                if reply.done() and not packets.is_error(reply.result()):
+                if reply.done() and not is_error(reply.result()):
                     found = reply.result()
                     break
                 has_failure = True
-            if found and not packets.is_denial(found):
+            if found and not is_denial(found):
                 break
         self._timer.cancel()
         found = found or await self._take_any()
-        return packets.forbid_caching(found) if found and has_failure else found
+        return forbid_caching(found) if found and has_failure else found
 
     async def listen(self) -> None:
         """Wait for the other replies, which show that a server is back."""
@@ -139,9 +147,9 @@ class Lookup:
             replies = [each.result() for each in self._asked.values() if each.done() and each.result()]
             waiting = [each for each in self._asked.values() if not each.done()]
             if replies:
-                return next((each for each in replies if not packets.is_error(each)), replies[-1])
+                return next((each for each in replies if not is_error(each)), replies[-1])
             if not waiting:
-                return packets.refuse(self._query)
+                return refuse(self._query)
             if (left := self._begin + LONGEST - time.monotonic()) <= 0:
                 return b""
             await asyncio.wait(waiting, timeout=left, return_when=asyncio.FIRST_COMPLETED)
@@ -155,3 +163,56 @@ async def read_packet(reader: asyncio.StreamReader) -> bytes:
 def write_packet(writer: asyncio.StreamWriter, packet: bytes) -> None:
     """Send a packet on a TCP connection."""
     writer.write(len(packet).to_bytes(2, "big") + packet)
+
+
+def is_error(reply: bytes) -> bool:
+    """Return whether glibc asks the next server after this reply, which is empty if the server's port is closed."""
+    if not reply:
+        return True
+    _, flags, _, answers, _, additional = HEADER.unpack_from(reply)
+    is_referral = not (flags & (AUTHORITATIVE | RECURSION_AVAILABLE | 0xF) or answers or additional)
+    return flags & 0xF in {SERVER_FAILURE, NOT_IMPLEMENTED, REFUSED} or is_referral
+
+
+def is_denial(reply: bytes) -> bool:
+    """Return whether the reply says that the name does not exist."""
+    return reply[3] & 0xF == NO_NAME
+
+
+def refuse(query: bytes) -> bytes:
+    """Return the reply that dnsmasq itself gives if it has no server."""
+    return query[:2] + bytes([query[2] | 0x80, RECURSION_AVAILABLE | REFUSED]) + query[4:]
+
+
+def forbid_caching(reply: bytes) -> bytes:
+    """Return the reply with a TTL of 0 in each record."""
+    changed = bytearray(reply)
+    for place, kind, _ in _records(reply):
+        if kind != EDNS:
+            changed[place + 4 : place + 8] = bytes(4)
+    return bytes(changed)
+
+
+def remove_cookie(query: bytes) -> bytes:
+    """Return the query without a cookie, which is valid between one client and one server: RFC 7873."""
+    for place, kind, size in _records(query):
+        options, kept = query[place + RECORD.size :], b""
+        if kind == EDNS and len(options) == size:
+            while len(options) >= OPTION.size:
+                code, length = OPTION.unpack_from(options)
+                kept += options[: OPTION.size + length] if code != COOKIE else b""
+                options = options[OPTION.size + length :]
+            return query[: place + RECORD.size - 2] + len(kept).to_bytes(2, "big") + kept
+    return query
+
+
+def _records(packet: bytes) -> Iterator[tuple[int, int, int]]:
+    """Yield the end of each record's name, its type and the size of its data, as far as a truncated packet has them."""
+    _, _, questions, *counts = HEADER.unpack_from(packet)
+    place = end_of_name(packet, HEADER.size) + 4 if questions else HEADER.size
+    with contextlib.suppress(struct.error):
+        for _ in range(sum(counts)):
+            place = end_of_name(packet, place)
+            kind, _, _, size = RECORD.unpack_from(packet, place)
+            yield place, kind, size
+            place += RECORD.size + size

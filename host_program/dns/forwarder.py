@@ -15,9 +15,10 @@ from collections.abc import Callable
 from functools import cache, partial
 
 from host_program import state
-from host_program.dns import order, packets, resolv_conf
-from host_program.dns.failover import LONGEST, Lookup, Server, read_packet, write_packet
+from host_program.dns import order, resolv_conf
+from host_program.dns.failover import LONGEST, Lookup, Server, is_error, read_packet, refuse, write_packet
 from host_program.settings import Host
+from host_program.system import systemd
 from host_program.system.dns_client import HEADER, TXT, make_query
 from host_program.system.files import read_text
 
@@ -61,16 +62,14 @@ class Forwarder:
         link.setblocking(False)
         asyncio.get_running_loop().add_reader(UDP, self._receive, link)
         server = await asyncio.start_server(self._serve_connection, sock=socket.socket(fileno=TCP))
-        if place := os.environ.get("NOTIFY_SOCKET"):
-            with socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as manager:
-                manager.sendto(b"READY=1", re.sub("^@", "\0", place))
+        systemd.report_ready()
         await server.serve_forever()
 
     def _receive(self, link: socket.socket) -> None:
         def send(key: Key, reply: bytes) -> None:
             # dnsmasq passes an error on only after it has asked once more, and has a reply to each repetition.
             times = self._times_asked.pop(key, 1)
-            for _ in range(times + 1 if packets.is_error(reply) else 1):
+            for _ in range(times + 1 if is_error(reply) else 1):
                 with contextlib.suppress(OSError):
                     link.sendto(reply, key[0])
 
@@ -112,7 +111,7 @@ class Forwarder:
         if looping := self._tests.get(query[HEADER.size : HEADER.size + 17].lower()):
             self._looping.add(looping)
         if is_test or looping:
-            send(packets.refuse(query))
+            send(refuse(query))
             return
         sources = [
             [self._server(name, is_tcp=is_tcp) for name in source if name not in self._looping]

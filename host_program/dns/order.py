@@ -19,6 +19,13 @@ FORWARDER = "127.0.0.1#153"
 ARGUMENT = f"--server={FORWARDER}"
 
 
+class Upstreams(NamedTuple):
+    """The file in which dnsmasq finds the servers for outside names (empty: its own default), and that file's text."""
+
+    path: str = ""
+    text: str = ""
+
+
 class Servers(NamedTuple):
     """The file that has today's servers (empty with UPSTREAMS), and the servers that it had, by their source.
 

@@ -10,7 +10,7 @@ from typing import NamedTuple
 from host_program import restarts, state
 from host_program.dns import (
     blockers,
-    dnsmasq_args,
+    direct,
     dnsmasq_conf,
     files,
     hosts,
@@ -18,12 +18,12 @@ from host_program.dns import (
     order,
     port53,
     resolv_conf,
+    resolved,
     stray_queries,
-    vendor_args,
 )
-from host_program.dns.backends import Resolver, Upstreams, direct, resolved
-from host_program.dns.dnsmasq_args import Names
-from host_program.dns.mode import Mode
+from host_program.dns.dnsmasq_args import CommandLine, Names, environment_file
+from host_program.dns.mode import Mode, Resolver
+from host_program.dns.order import Upstreams
 from host_program.settings import Host
 from host_program.system import scripts, systemd, unit_files
 from host_program.system.changes import Change, optional
@@ -33,6 +33,10 @@ from host_program.system.process import have
 
 BY_LINE = (Mode.LINE, Mode.LINE_BLOCKED)
 BY_RESOLVED = (Mode.RESOLVED, Mode.RESOLVED_BY_LINK)
+
+
+class _InvalidError(Failure):
+    """dnsmasq would refuse its files."""
 
 
 class Observed(NamedTuple):
@@ -53,14 +57,6 @@ class DnsmasqPlan(NamedTuple):
     observed: Observed
 
 
-class ResolverPlan(NamedTuple):
-    """The changes of the host's resolver, its mode, and the reason if that is a blocked one."""
-
-    changes: tuple[Change, ...]
-    mode: Mode
-    reason: str
-
-
 def dnsmasq(
     host: Host, *, consul_servers: str | None = None, forget_servers: bool = False, is_starting: bool = False
 ) -> DnsmasqPlan:
@@ -76,14 +72,14 @@ def dnsmasq(
         consul_servers = source.read(host)
         changes += optional(files.put_in_place(host, state.CONSUL_SERVERS, consul_servers))
     unit = unit_files.load(host, systemd.DNSMASQ)
-    vendor = vendor_args.read_vendor_arguments(host, unit)
+    vendor = dnsmasq_conf.read_vendor_arguments(host, unit)
     config = dnsmasq_conf.read_for(host, vendor.arguments)
     port = port53.observe(host, consul_servers, forget_servers=forget_servers)
     found = blockers.observe(host, config, port, vendor.override)
     seen = mode.observe(host, port, is_masked=bool(unit and unit.is_masked))
     decided = Resolver(seen, mode.decide(seen, found, host.built_in.address), port, consul_servers, found)
     observed = _observe_names(host, decided, vendor.arguments, is_starting=is_starting)
-    arguments = dnsmasq_args.render(host, dnsmasq_args.observe(host, vendor.arguments, config, port), observed.names)
+    arguments = CommandLine(host, vendor.arguments, config, port).render(observed.names)
 
     changes += port53.claims(host, port)
     if "off" not in blockers.by_kind(found):
@@ -91,12 +87,12 @@ def dnsmasq(
     changes += _named_files(host, observed, arguments.words, is_starting=is_starting)
     marker = "" if arguments.local_networks_only else None
     changes += files.put(host, state.LOCAL_NETWORKS_ONLY, marker)
-    changes += files.put(host, state.DNSMASQ_ARGUMENTS, dnsmasq_args.environment_file(arguments.words))
+    changes += files.put(host, state.DNSMASQ_ARGUMENTS, environment_file(arguments.words))
     changes += files.put_in_place(host, state.DNSMASQ_COMPLETE, _upstream_file(host, observed.names))
     changes += files.put_in_place(host, state.DNSMASQ_BLOCKERS, blockers.render(found))
     changes += files.save(host, state.LOCAL_NETWORKS_ONLY, marker)
     changes += files.save(host, state.DNSMASQ_BLOCKERS, blockers.render(found))
-    changes += files.save(host, state.DNSMASQ_ARGUMENTS, dnsmasq_args.environment_file(arguments.saved))
+    changes += files.save(host, state.DNSMASQ_ARGUMENTS, environment_file(arguments.saved))
     return DnsmasqPlan(tuple(changes), arguments.local_networks_only, port.holder(host.built_in.address), observed)
 
 
@@ -108,13 +104,13 @@ def first_arguments(host: Host) -> Iterator[Change]:
     path = files.saved_path(state.DNSMASQ_ARGUMENTS)
     if read_text(host.path(path)):
         return
-    vendor = vendor_args.read_vendor_arguments(host, unit_files.load(host, systemd.DNSMASQ)).arguments
-    facts = dnsmasq_args.observe(host, vendor, dnsmasq_conf.read_for(host, vendor), port53.observe(host, ""))
+    vendor = dnsmasq_conf.read_vendor_arguments(host, unit_files.load(host, systemd.DNSMASQ)).arguments
+    line = CommandLine(host, vendor, dnsmasq_conf.read_for(host, vendor), port53.observe(host, ""))
     names = Names(Upstreams(state.UPSTREAM_SERVERS), consul_servers="", domain_servers="", has_loopback_name=False)
-    arguments = dnsmasq_args.render(host, facts, names)
+    arguments = line.render(names)
     # The guard's built-in rules would let every network ask such a dnsmasq.
     if not arguments.local_networks_only:
-        yield from files.put(host, path, dnsmasq_args.environment_file(arguments.saved))
+        yield from files.put(host, path, environment_file(arguments.saved))
 
 
 def follow(host: Host) -> DnsmasqPlan | None:
@@ -141,8 +137,8 @@ def follow(host: Host) -> DnsmasqPlan | None:
     return DnsmasqPlan(changes, state.LOCAL_NETWORKS_ONLY.exists(host), holder, observed)
 
 
-def resolver(host: Host, planned: DnsmasqPlan) -> ResolverPlan:
-    """Plan the host's resolver; its changes come after those of dnsmasq."""
+def resolver(host: Host, planned: DnsmasqPlan) -> list[Change]:
+    """Return the changes of the host's resolver, which come after those of dnsmasq."""
     found, status = planned.observed.resolver, planned.observed.status
     decided = found.decision.mode
     changes = list(direct.changes(host, found)) if decided in BY_LINE else []
@@ -155,18 +151,15 @@ def resolver(host: Host, planned: DnsmasqPlan) -> ResolverPlan:
     # Early in a boot the owner of the file may not be there yet.
     if decided is not Mode.WAIT:
         changes += files.save(host, state.RESOLVER_MODE, f"{decided.value}\n")
-    return ResolverPlan(tuple(changes), decided, found.decision.reason)
+    return changes
 
 
 def restart(host: Host, pending: Iterable[Change] = ()) -> Iterator[Change]:
     """Yield the restart of a dnsmasq whose files have changed. One that would not start again keeps running."""
 
-    class InvalidError(Failure):
-        pass
-
     def check() -> None:
         if have("dnsmasq") and (mistake := dnsmasq_conf.validate(host)):
-            raise InvalidError(f"dnsmasq keeps running and is not restarted, because it could not start: {mistake}")
+            raise _InvalidError(f"dnsmasq keeps running and is not restarted, because it could not start: {mistake}")
 
     def execute(change: Change) -> None:
         from host_program.dns import handover  # noqa: PLC0415 - a start of dnsmasq does not need it
@@ -174,7 +167,7 @@ def restart(host: Host, pending: Iterable[Change] = ()) -> Iterator[Change]:
         try:
             with handover.keeping_queries(host):
                 change.execute()
-        except InvalidError as error:
+        except _InvalidError as error:
             # The mistake is in a file of the administrator's, and fails no installation.
             warn(str(error))
 

@@ -9,8 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from host_program.dns import resolv_conf
-from host_program.dns.backends import Resolver
-from host_program.dns.mode import Mode
+from host_program.dns.mode import Mode, Resolver
 from host_program.settings import Host, is_address
 from host_program.system import dns_client
 from host_program.system.files import read_text

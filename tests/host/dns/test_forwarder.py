@@ -11,7 +11,7 @@ import dns.query
 import dns.rcode
 import pytest
 
-from host_program.dns import packets
+from host_program.dns import failover
 from tests.host.dns.site_kit import running_site
 from tests.host.dns_cluster import BARE_DNSMASQ, FORWARDER, OURS, PORT_53, wait_until
 from tests.support.programs.site_servers import INTERNAL, TTL
@@ -112,7 +112,7 @@ def test_lines_that_name_no_address_are_passed_over(tmp_path):
 def test_only_the_cookie_is_removed_from_a_query():
     subnet = dns.edns.ECSOption("192.0.2.0", 24)
     query = dns.message.make_query(NAME, "A", options=[dns.edns.CookieOption(b"12345678", b""), subnet])
-    assert list(dns.message.from_wire(packets.remove_cookie(query.to_wire())).options) == [subnet]
+    assert list(dns.message.from_wire(failover.remove_cookie(query.to_wire())).options) == [subnet]
 
 
 def test_a_truncated_reply_keeps_its_bytes():
@@ -120,7 +120,7 @@ def test_a_truncated_reply_keeps_its_bytes():
     reply.answer.append(dns.rrset.from_text(f"{NAME}.", 60, "IN", "A", "10.7.7.1"))
     whole = reply.to_wire()
     for size in range(12, len(whole) - 4):
-        assert packets.forbid_caching(whole[:size]) == whole[:size]
+        assert failover.forbid_caching(whole[:size]) == whole[:size]
 
 
 @pytest.mark.parametrize(
@@ -131,4 +131,4 @@ def test_a_server_that_does_not_recurse_is_passed_over_as_by_glibc(code, flags, 
     reply = dns.message.make_response(dns.message.make_query(NAME, "A"))
     reply.flags |= dns.flags.from_text(flags)
     reply.set_rcode(dns.rcode.from_text(code))
-    assert packets.is_error(reply.to_wire()) is is_error
+    assert failover.is_error(reply.to_wire()) is is_error

@@ -556,5 +556,5 @@ def test_a_file_that_its_owner_has_rewritten_since_the_plan_is_not_overwritten(h
     host.write(FILE, "nameserver 10.0.0.1\n")
     planned = plan.resolver(load_host(str(host.root)), update(host))
     host.write(FILE, "nameserver 10.0.0.9\n")
-    assert execute(planned.changes)
+    assert execute(planned)
     assert host.read(FILE) == "nameserver 10.0.0.9\n"

@@ -8,8 +8,8 @@ from collections.abc import Iterator
 
 from host_program import state
 from host_program.dns import files, mode, resolv_conf
-from host_program.dns.backends import Resolver, Upstreams
-from host_program.dns.mode import Mode, Owner
+from host_program.dns.mode import Mode, Owner, Resolver
+from host_program.dns.order import Upstreams
 from host_program.dns.port53 import LOOPBACK, STUBS, is_loopback
 from host_program.dns.resolv_conf import FILE
 from host_program.settings import Host

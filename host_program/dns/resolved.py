@@ -10,9 +10,9 @@ from typing import NamedTuple
 
 from host_program import state
 from host_program.dns import files, resolv_conf
-from host_program.dns.backends import Resolver, Upstreams
 from host_program.dns.dnsmasq_conf import forwarded_domains
-from host_program.dns.mode import RESOLVED, Mode, has_delegates
+from host_program.dns.mode import RESOLVED, Mode, Resolver, has_delegates
+from host_program.dns.order import Upstreams
 from host_program.dns.port53 import STUBS
 from host_program.settings import Host
 from host_program.system.changes import Change, command, optional
