@@ -13,8 +13,8 @@ from consul_docker_host.core.locks import Lock
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT, Workspace, cache_folder
 from consul_docker_host.repository import yum
-from consul_docker_host.repository.rpms import read_rpm
 from consul_docker_host.repository.signing import GPG, make_key, short_home, signer
+from consul_docker_host.repository.yum import read_rpm
 from tests.support import variants
 from tests.support.kept import kept_directory
 from tests.support.tested import DIST

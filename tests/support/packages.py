@@ -7,7 +7,7 @@ from pathlib import Path
 
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.run import Result, run
-from consul_docker_host.repository.rpms import load_library
+from consul_docker_host.repository.yum import load_library
 from consul_docker_host.testbed.distributions import Family
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.images import put_file

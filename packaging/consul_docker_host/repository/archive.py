@@ -9,10 +9,10 @@ import json
 import os
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from datetime import UTC, datetime, timedelta
+from functools import partial
 from pathlib import Path
-from typing import Any
 
 import yaml
 
@@ -30,8 +30,8 @@ from consul_docker_host.package.archive_sources import (
 )
 from consul_docker_host.package.plan import RepositoryPlan
 from consul_docker_host.repository import apt, page, yum
-from consul_docker_host.repository.catalogue import Catalogue, Item, is_consul
-from consul_docker_host.repository.intake import Intake, Pool, packages_in, read_withdrawn
+from consul_docker_host.repository.catalogue import Item, is_consul
+from consul_docker_host.repository.intake import Pool, packages_in, read_withdrawn
 from consul_docker_host.repository.signing import Signer
 from consul_docker_host.repository.swap import link_file, link_folder, replace_folder, write_bytes
 from consul_docker_host.snippets import installer
@@ -55,23 +55,20 @@ class Published:
     is_changed: bool
 
 
-@dataclass(kw_only=True)
 class Record:
     """The memory between runs: keys of the written parts, digests of signed files, and when files were retired."""
 
-    file: Path
-    made: dict[str, str] = field(default_factory=dict)
-    signed: dict[str, str] = field(default_factory=dict)
-    retired: dict[str, float] = field(default_factory=dict)
+    made: dict[str, str]
+    signed: dict[str, str]
+    retired: dict[str, float]
 
-    def load(self) -> Record:
-        """Read the record; an unreadable one counts as empty."""
+    def __init__(self, file: Path) -> None:
+        self.file = file
         try:
-            state: dict[str, Any] = json.loads(self.file.read_text())
+            state = json.loads(file.read_text())
             self.made, self.signed, self.retired = (dict(state[name]) for name in ("made", "signed", "retired"))
         except OSError, ValueError, KeyError, TypeError:
             self.made, self.signed, self.retired = {}, {}, {}
-        return self
 
     def save(self) -> None:
         """Write the record."""
@@ -106,10 +103,7 @@ def publish(
     packages = packages_in(work.dist, with_consul=with_consul)
     if not packages and not served_folder(work).exists():
         raise BuildError(f"{work.dist}: contains no deb and no rpm", hint=f"{command()} build makes them")
-
-    def admit(pool: Pool) -> tuple[str, ...]:
-        return Intake(pool=pool, channel=channel, signer=signer).admit(packages)
-
+    admit = partial(Pool.admit, files=packages, channel=channel, signer=signer)
     return change(work, plan, signer, folder, admit, with_consul=with_consul)
 
 
@@ -117,44 +111,32 @@ def change(
     work: Workspace, plan: RepositoryPlan, signer: Signer, folder: Path, step: Step, *, with_consul: bool = True
 ) -> Published:
     """Replace the served repository by one whose packages ``step`` has changed; see `publish`."""
-    run = _Run(work=work, plan=plan, signer=signer, new=folder / "repository")
+    run = _Run(work, plan, signer, folder / "repository")
     if run.old.is_symlink():
         hint = "make it a directory, and the web server's root a link to it"
         raise BuildError(f"{run.old}: is a symbolic link, and would be replaced by a directory", hint=hint)
     return run.publish(step, with_consul=with_consul)
 
 
-@dataclass(kw_only=True)
 class _Run:
     """One run: the old tree, the new tree and the memory."""
 
-    work: Workspace
-    plan: RepositoryPlan
-    signer: Signer
-    new: Path
-
-    def __post_init__(self) -> None:
-        self.old = served_folder(self.work)
-        memory = memory_folder(self.work)
-        self.state = Record(file=memory / "state.json").load()
-        names = [f"{repository_type}-{name}" for repository_type in ("apt", "rpm") for name in CHANNELS]
-        self.catalogues = {name: Catalogue(file=memory / f"{name}.json").load() for name in names}
+    def __init__(self, work: Workspace, plan: RepositoryPlan, signer: Signer, new: Path) -> None:
+        self.plan, self.signer = plan, signer
+        self.old, self.new, self.memory = served_folder(work), new, memory_folder(work)
+        self.state = Record(self.memory / "state.json")
         self.now = datetime.now(tz=UTC)
 
     def publish(self, step: Step, *, with_consul: bool) -> Published:
         """Write the new tree and replace the old one by it."""
         self.new.mkdir(mode=0o755)
-        pool = Pool(root=self.new, catalogues=self.catalogues)
-        for folder in pool.folders():
-            folder.mkdir(parents=True)
-            link_folder(self.old / folder.relative_to(self.new), folder)
-        pool.withdraw(read_withdrawn(self.old))
+        pool = Pool(self.new, self.memory)
+        for section in pool.sections.values():
+            section.folder.mkdir(parents=True)
+            link_folder(self.old / section.folder.relative_to(self.new), section.folder)
+        pool.ban(read_withdrawn(self.old))
         added = step(pool)
-        items = {
-            f"{repository_type}/{name}": pool.items(repository_type, name)
-            for repository_type in ("apt", "rpm")
-            for name in CHANNELS
-        }
+        items = {name: section.items() for name, section in pool.sections.items()}
         if not with_consul:
             refuse_consul(items)
         made = {name: self.key(name, each) for name, each in items.items()}
@@ -165,9 +147,10 @@ class _Run:
         # A withdrawn file may have come back with an outdated copy of the tree.
         is_changed = made != self.state.made or self.plan.valid_days > 0 or has_withdrawn(self.old)
         if is_changed:
+            same = {name for name in made if self.state.made.get(name) == made[name]}
             for name in CHANNELS:
-                self.write_apt(name, items[f"apt/{name}"], is_same=self.is_same(f"apt/{name}", made))
-                self.write_rpm(name, items[f"rpm/{name}"], is_same=self.is_same(f"rpm/{name}", made))
+                self.write_apt(name, items[f"apt/{name}"], is_same=f"apt/{name}" in same)
+                self.write_rpm(name, items[f"rpm/{name}"], is_same=f"rpm/{name}" in same)
             self.write_public(items)
             retired = self.keep_retired()
             for parent, _, _ in os.walk(self.new):
@@ -175,8 +158,8 @@ class _Run:
             replace_folder(self.new, self.old)
             self.state.made, self.state.retired, self.state.signed = made, retired, signed_files(self.old)
             self.state.save()
-        for catalogue in self.catalogues.values():
-            catalogue.save()
+        for section in pool.sections.values():
+            section.catalogue.save()
         return Published(added=added, items=items, is_changed=is_changed)
 
     def key(self, name: str, items: tuple[Item, ...]) -> str:
@@ -187,7 +170,13 @@ class _Run:
 
     def page_key(self, items: dict[str, tuple[Item, ...]]) -> str:
         """Return one key for the page and the other files for people."""
-        parts = [self.plan.url, self.plan.key, page.template_text(), str(self.plan.valid_days), self.installer(items)]
+        parts = [
+            self.plan.url,
+            self.plan.key,
+            page.TEMPLATE.read_text(),
+            str(self.plan.valid_days),
+            self.installer(items),
+        ]
         return content_key([*parts, *(item.sha256 for each in items.values() for item in each)])
 
     def installer(self, items: dict[str, tuple[Item, ...]]) -> str:
@@ -195,10 +184,6 @@ class _Run:
         stable = [{item.name for item in items[f"{kind}/{DEFAULT_CHANNEL}"]} for kind in ("apt", "rpm")]
         has_keyring = all(PACKAGE in names for names in stable if names)
         return installer.repository_installer(self.plan, SCRIPTS, has_keyring=has_keyring)
-
-    def is_same(self, name: str, made: dict[str, str]) -> bool:
-        """Return whether the old tree's metadata of a channel are up to date."""
-        return self.state.made.get(name) == made[name]
 
     def write_apt(self, channel: str, items: tuple[Item, ...], *, is_same: bool) -> None:
         """Write dists/CHANNEL, or link the old one if it is up to date."""
@@ -236,7 +221,6 @@ class _Run:
         """Write a file; an unchanged one is linked, so that it keeps its time stamp."""
         former, content = self.old / name, text.encode()
         if former.is_file() and former.read_bytes() == content:
-            (self.new / name).parent.mkdir(parents=True, exist_ok=True)
             link_file(former, self.new / name)
         else:
             write_bytes(self.new / name, content)
@@ -250,7 +234,6 @@ class _Run:
                 continue
             since = self.state.retired.get(name, now)
             if now - since < KEPT.total_seconds():
-                (self.new / name).parent.mkdir(parents=True, exist_ok=True)
                 link_file(path, self.new / name)
                 kept[name] = since
             else:

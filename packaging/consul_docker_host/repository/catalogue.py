@@ -8,7 +8,7 @@ import json
 import os
 import re
 from collections.abc import Callable
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
@@ -19,9 +19,10 @@ NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9+._-]*")
 VERSION = re.compile(r"[A-Za-z0-9][A-Za-z0-9.+:~^_-]*")
 ARCHITECTURE = re.compile(r"[a-z0-9][a-z0-9_-]*")
 FORM = 1  # the version of the file's format; any other is not read
+type Reader = Callable[[Path, str], Item]
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
+@dataclass(frozen=True, slots=True)
 class Item:
     """One package: its path below the archive's directory, the SHA-256 of the file and of its content before signing.
 
@@ -36,6 +37,11 @@ class Item:
     sha256: str
     unsigned: str
     texts: tuple[str, ...]
+
+    @property
+    def file(self) -> str:
+        """The name of its file."""
+        return self.path.rpartition("/")[2]
 
 
 def is_consul(item: Item) -> bool:
@@ -52,25 +58,17 @@ def find_name_fault(name: str, version: str, architecture: str) -> str:
     return next((f"has the {part} {value!r}" for pattern, part, value in parts if not pattern.fullmatch(value)), "")
 
 
-Reader = Callable[[Path, str], Item]
-
-
-@dataclass(kw_only=True)
 class Catalogue:
-    """The remembered items of one format and channel."""
+    """The remembered items of one format and channel; an unreadable file counts as empty."""
 
-    file: Path
-    _remembered: dict[str, list[Any]] = field(default_factory=dict, init=False)
-    _used: dict[str, list[Any]] = field(default_factory=dict, init=False)
-
-    def load(self) -> Catalogue:
-        """Read the remembered items; an unreadable file counts as empty."""
+    def __init__(self, file: Path) -> None:
+        self.file = file
+        self._used: dict[str, list[Any]] = {}
         try:
-            state = json.loads(self.file.read_text())
-            self._remembered = dict(state["items"]) if state["form"] == FORM else {}
+            state = json.loads(file.read_text())
+            self._remembered: dict[str, list[Any]] = dict(state["items"]) if state["form"] == FORM else {}
         except OSError, ValueError, KeyError, TypeError:
             self._remembered = {}
-        return self
 
     def item(self, file: Path | str, path: str, read: Reader) -> Item:
         """Return the item of ``file``, whose path below the archive's directory is ``path``."""
@@ -79,20 +77,10 @@ class Catalogue:
         entry = self._remembered.get(path)
         if entry is None or entry[:2] != mark:
             item = read(Path(file), path)
-            texts = list(item.texts)
-            entry = [*mark, item.name, item.version, item.architecture, item.sha256, item.unsigned, texts]
+            entry = [*mark, item.name, item.version, item.architecture, item.sha256, item.unsigned, list(item.texts)]
         self._used[path] = entry
         size, _, name, version, architecture, sha256, unsigned, texts = entry
-        return Item(
-            name=name,
-            version=version,
-            architecture=architecture,
-            path=path,
-            size=size,
-            sha256=sha256,
-            unsigned=unsigned,
-            texts=tuple(texts),
-        )
+        return Item(name, version, architecture, path, size, sha256, unsigned, tuple(texts))
 
     def save(self) -> None:
         """Write the items that were used, if they differ from the remembered ones."""

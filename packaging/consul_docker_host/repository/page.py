@@ -2,7 +2,6 @@
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from functools import cached_property
 
 import jinja2
 
@@ -33,23 +32,12 @@ class Row:
 
     item: Item
     path: str
-    channel: str
     package_format: str
 
-    @cached_property
+    @property
     def size(self) -> str:
         """The size in words."""
         return f"{self.item.size / 1024:.1f} KiB"
-
-    @cached_property
-    def file(self) -> str:
-        """The name of the file."""
-        return self.path.rpartition("/")[2]
-
-
-def template_text() -> str:
-    """Return the page's template."""
-    return TEMPLATE.read_text()
 
 
 def rows(items: Mapping[str, Sequence[Item]], channel: str) -> tuple[list[Row], list[Row]]:
@@ -58,9 +46,9 @@ def rows(items: Mapping[str, Sequence[Item]], channel: str) -> tuple[list[Row], 
     earlier: list[Row] = []
     seen: set[tuple[str, str, str]] = set()
     shown = [
-        Row(item=item, path=f"{base}/{item.path}", channel=channel, package_format=package_format)
-        for package_format, base in (("deb", "apt"), ("rpm", f"rpm/{channel}"))
-        for item in items["apt" if package_format == "deb" else "rpm"]
+        Row(item=item, path=f"{base}/{item.path}", package_format=package_format)
+        for package_format, kind, base in (("deb", "apt", "apt"), ("rpm", "rpm", f"rpm/{channel}"))
+        for item in items[f"{kind}/{channel}"]
     ]
     shown.sort(key=lambda row: version_key(row.item.version), reverse=True)
     shown.sort(key=lambda row: (row.item.name, row.package_format))
@@ -78,11 +66,11 @@ def page(plan: RepositoryPlan, items: Mapping[str, Sequence[Item]], keys: Sequen
     )
     shown = {}
     for name in CHANNELS:
-        newest, earlier = rows({"apt": items[f"apt/{name}"], "rpm": items[f"rpm/{name}"]}, name)
+        newest, earlier = rows(items, name)
         shown[name] = newest, earlier[:EARLIER], len(earlier[EARLIER:])
     has_keyring = any(item.name == PACKAGE for each in items.values() for item in each)
     has_testing = any(items[f"{repository_type}/testing"] for repository_type in ("apt", "rpm"))
-    return environment.from_string(template_text()).render(
+    return environment.from_string(TEMPLATE.read_text()).render(
         project=PROJECT,
         package=plan.package,
         url=plan.url.rstrip("/"),

@@ -1,7 +1,6 @@
 """Serve the tasks of ``inv repo``: publish dist/, promote or withdraw a version, and create keys."""
 
 import contextlib
-import os
 import time
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
@@ -13,68 +12,23 @@ from typing import Any
 from consul_docker_host.core.errors import BuildError, Mistakes
 from consul_docker_host.core.invocation import command
 from consul_docker_host.core.report import say, stage, table
-from consul_docker_host.core.run import run
 from consul_docker_host.core.versions import version_key
 from consul_docker_host.core.workspace import Workspace, fresh_folder, only_one
 from consul_docker_host.package.archive_sources import CHANNELS, DEFAULT_CHANNEL, KEY_NAME, TESTING
 from consul_docker_host.package.plan import RepositoryPlan
 from consul_docker_host.package.plans import make_keyring_plan
-from consul_docker_host.repository import versions
 from consul_docker_host.repository.archive import EXTREPO, Published, change, check_channel, publish, served_folder
-from consul_docker_host.repository.intake import packages_in
+from consul_docker_host.repository.intake import Pool, packages_in
 from consul_docker_host.repository.signing import Key, Signer, find_secret, make_key, new_key_hint, signer
-from consul_docker_host.repository.swap import SIGNED
+from consul_docker_host.repository.site import changing_site
 from consul_docker_host.settings.model import Settings
 
-PASSED = ("RSYNC_RSH", "SSH_AUTH_SOCK")
-SECONDS = 3600.0
-HINT = "--site needs rsync on both machines, and an existing directory such as deploy@example.com:/var/www/packages"
 SOON = timedelta(days=180)
 WARNING = """
 {folder} holds the secret key of the archive, without a passphrase. Whoever has it can install anything on every host
 that trusts it. Keep the directory off machines that build and test, and out of every checkout, image and backup that
 others can read. Make one copy now, offline: if the key is lost, every host has to be changed.
 """
-
-
-@contextlib.contextmanager
-def changing_site(site: str, folder: Path) -> Iterator[None]:
-    """Fetch the site into ``folder``, and upload that if the block succeeds; do neither without a site."""
-    if not site:
-        yield
-        return
-    remote, local = f"{site.rstrip('/')}/", f"{folder}/"
-    with stage(f"fetching {site}"):
-        folder.parent.mkdir(parents=True, exist_ok=True)
-        _copy(remote, local)
-    yield
-    with stage(f"uploading to {site}"):
-        # No index may name a package that is not there yet.
-        _copy(local, remote, *(f"--exclude={name}*" for name in SIGNED))
-        # Other files of the site stay, such as an .htaccess.
-        _copy(local, remote, "--delete-after", "--filter=protect /*")
-
-
-def _copy(source: str, target: str, *options: str) -> None:
-    environment = {name: os.environ[name] for name in PASSED if name in os.environ}
-    # Two signatures of one second have the same size and time.
-    argv = ["rsync", "--archive", "--modify-window=-1", *options, "--", source, target]
-    run(argv, env=environment, timeout=SECONDS, hint=HINT)
-
-
-def check_options(*, channel: str, key: str, passphrase_file: str = "") -> None:
-    """Raise one BuildError with every mistake in the options of a publication; an empty option is not given."""
-    mistakes = Mistakes()
-    with mistakes.collected():
-        if channel:
-            check_channel(channel)
-    with mistakes.collected():
-        if key:
-            find_secret(key)
-    with mistakes.collected():
-        if passphrase_file and not Path(passphrase_file).is_file():
-            raise BuildError(f"--passphrase-file {passphrase_file}: no such file")
-    mistakes.refuse()
 
 
 def unsigned() -> BuildError:
@@ -100,7 +54,14 @@ def read_options(read: Callable[[], Settings], access: Access, channel: str = ""
         if not settings.repository.key_file:
             raise unsigned()
     with mistakes.collected():
-        check_options(channel=channel, key=access.key, passphrase_file=access.passphrase_file)
+        if channel:
+            check_channel(channel)
+    with mistakes.collected():
+        if access.key:
+            find_secret(access.key)
+    with mistakes.collected():
+        if access.passphrase_file and not Path(access.passphrase_file).is_file():
+            raise BuildError(f"--passphrase-file {access.passphrase_file}: no such file")
     mistakes.refuse()
     return settings
 
@@ -153,7 +114,7 @@ def publish_dist(
 
 def promote_version(work: Workspace, settings: Settings, access: Access) -> None:
     """Give the settings' version of testing to the hosts of stable."""
-    step = partial(versions.promote, package=settings.package.name, version=settings.package.version)
+    step = partial(Pool.promote, package=settings.package.name, version=settings.package.version)
     with _changing(work, settings, access) as opened:
         published = change(work, *opened, step)
     for line in summary(work, published, DEFAULT_CHANNEL):
@@ -164,7 +125,7 @@ def withdraw_version(work: Workspace, settings: Settings, access: Access) -> Non
     """Take the settings' version out of both channels."""
     package = settings.package
     with _changing(work, settings, access) as opened:
-        published = change(work, *opened, partial(versions.withdraw, package=package.name, version=package.version))
+        published = change(work, *opened, partial(Pool.withdraw, package=package.name, version=package.version))
     for name in published.added:
         say(f"withdrawn: {name}")
     stable = (item.version for item in published.items[f"apt/{DEFAULT_CHANNEL}"] if item.name == package.name)

@@ -1,6 +1,5 @@
 """Build a new directory from hard links to an old one's files, and replace the old one atomically."""
 
-import contextlib
 import ctypes
 import errno
 import filecmp
@@ -62,13 +61,18 @@ def _create_directories(directory: Path) -> None:
             each.chmod(0o755)
 
 
-def link_file(source: Path | str, target: Path | str) -> None:
-    """Link a file that never changes to a second path, or copy it if the file system has no hard links."""
+def link_file(source: Path, target: Path) -> None:
+    """Link a file that never changes to a second path, and create the directory of that."""
+    target.parent.mkdir(parents=True, exist_ok=True)
+    _link(source, target)
+
+
+def _link(source: Path | str, target: Path | str) -> None:
     try:
         os.link(source, target)
     except FileExistsError:
         return
-    except OSError:
+    except OSError:  # the file system has no hard links
         shutil.copy2(source, target)
 
 
@@ -79,7 +83,7 @@ def link_folder(source: Path, target: Path) -> None:
         folder = os.path.join(target, os.path.relpath(parent, source))  # noqa: PTH118
         os.makedirs(folder, exist_ok=True)  # noqa: PTH103
         for name in names:
-            link_file(f"{parent}/{name}", f"{folder}/{name}")
+            _link(f"{parent}/{name}", f"{folder}/{name}")
 
 
 def settle(path: Path) -> None:
@@ -93,7 +97,6 @@ def write_bytes(path: Path, content: Content) -> None:
     """Write a new file and flush it to the disk, so that a power cut after the swap leaves no empty files."""
     path.parent.mkdir(parents=True, exist_ok=True)
     # The path may be a hard link to a file that is being served.
-    with contextlib.suppress(FileNotFoundError):
-        path.unlink()
+    path.unlink(missing_ok=True)
     write_content(content, path)
     settle(path)

@@ -6,8 +6,8 @@ from pathlib import Path
 
 from consul_docker_host.core.run import run
 from consul_docker_host.repository import yum
-from consul_docker_host.repository.rpms import read_rpm
 from consul_docker_host.repository.signing import signer
+from consul_docker_host.repository.yum import read_rpm
 from consul_docker_host.testbed import rpm
 from consul_docker_host.testbed.consul_binary import SOURCE, VERSION, consul_binary
 

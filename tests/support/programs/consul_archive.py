@@ -14,8 +14,7 @@ from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
 from consul_docker_host.core.run import run
-from consul_docker_host.repository.apt import index_files, release_text, write_channel
-from consul_docker_host.repository.debs import read_deb
+from consul_docker_host.repository.apt import index_files, read_deb, release_text, write_channel
 from consul_docker_host.repository.signing import GPG, short_home, signer
 from consul_docker_host.testbed.consul import consul_package
 from consul_docker_host.testbed.host import Host

@@ -13,8 +13,8 @@ from debian.deb822 import Deb822, Packages, Release
 from consul_docker_host.core.run import run
 from consul_docker_host.package.archive_sources import KEY_NAME
 from consul_docker_host.repository import apt
+from consul_docker_host.repository.apt import read_deb
 from consul_docker_host.repository.catalogue import Item
-from consul_docker_host.repository.debs import read_deb
 from consul_docker_host.repository.signing import GPG, signer
 from tools.bench.bench_repository import write_deb
 

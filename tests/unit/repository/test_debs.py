@@ -13,7 +13,7 @@ from consul_docker_host.backends.nfpm import NfpmBackend
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.run import run
 from consul_docker_host.package.plan import Plan
-from consul_docker_host.repository.debs import read_deb
+from consul_docker_host.repository.apt import read_deb
 from tools.bench.bench_repository import write_deb
 
 

@@ -6,11 +6,9 @@ from pathlib import Path
 import pytest
 
 from consul_docker_host.core.errors import BuildError
-from consul_docker_host.package.archive_sources import CHANNELS
-from consul_docker_host.repository.catalogue import Catalogue
-from consul_docker_host.repository.intake import Intake, Pool, packages_in
-from consul_docker_host.repository.rpms import read_rpm
+from consul_docker_host.repository.intake import Pool, packages_in
 from consul_docker_host.repository.signing import Signer
+from consul_docker_host.repository.yum import read_rpm
 from tools.bench.bench_repository import write_deb
 
 
@@ -26,8 +24,7 @@ class Signing(Signer):
 
 @pytest.fixture
 def pool(tmp_path: Path) -> Pool:
-    names = [f"{kind}-{channel}" for kind in ("apt", "rpm") for channel in CHANNELS]
-    return Pool(root=tmp_path / "tree", catalogues={name: Catalogue(file=tmp_path / name) for name in names})
+    return Pool(tmp_path / "tree", tmp_path)
 
 
 @pytest.fixture
@@ -41,8 +38,7 @@ def dist(tmp_path: Path, keyring_rpms: tuple[Path, ...]) -> Path:
 
 
 def take(pool: Pool, dist: Path, channel: str = "stable") -> tuple[str, ...]:
-    intake = Intake(pool=pool, channel=channel, signer=Signing(keys=(), environment={}))
-    return intake.admit(packages_in(dist, with_consul=False))
+    return pool.admit(packages_in(dist, with_consul=False), channel=channel, signer=Signing(keys=(), environment={}))
 
 
 def test_packages_come_to_their_places(pool: Pool, dist: Path) -> None:
@@ -51,8 +47,8 @@ def test_packages_come_to_their_places(pool: Pool, dist: Path) -> None:
     assert (pool.root / "apt/pool/stable/b/bench/bench_1.0_all.deb").stat().st_mode & 0o777 == 0o644
     (rpm,) = (pool.root / "rpm/stable/packages").iterdir()
     assert Signing.signed == (rpm,)
-    assert [item.name for item in pool.items("apt", "stable")] == ["bench"]
-    assert pool.items("apt", "testing") == ()
+    assert [item.name for item in pool.sections["apt/stable"].items()] == ["bench"]
+    assert pool.sections["apt/testing"].items() == ()
 
 
 def test_what_is_there_already_is_no_news(pool: Pool, dist: Path) -> None:
@@ -93,7 +89,7 @@ def test_other_bytes_under_a_published_name_are_reported_all_together(
 def test_a_signed_rpm_is_still_known_by_its_content(pool: Pool, dist: Path, keyring_rpms: tuple[Path, ...]) -> None:
     take(pool, dist)
     (rpm,) = (pool.root / "rpm/stable/packages").iterdir()
-    assert pool.item("rpm", "stable", rpm).unsigned == read_rpm(keyring_rpms[0], "a").unsigned
+    assert pool.sections["rpm/stable"].item(rpm).unsigned == read_rpm(keyring_rpms[0], "a").unsigned
     assert take(pool, dist) == ()
 
 

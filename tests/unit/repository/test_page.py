@@ -33,7 +33,7 @@ def made(*items: Item, testing: tuple[Item, ...] = (), plan: RepositoryPlan = PL
 
 def test_the_newest_of_each_package_and_architecture_comes_first() -> None:
     items = [item("0.9"), item("0.10"), item("1.0", "other"), item("0.9", architecture="amd64")]
-    newest, earlier = page.rows({"apt": items, "rpm": ()}, "stable")
+    newest, earlier = page.rows({"apt/stable": items, "rpm/stable": ()}, "stable")
     assert [(row.item.name, row.item.version) for row in newest] == [
         ("consul-docker-host", "0.10"),
         ("consul-docker-host", "0.9"),

@@ -10,8 +10,8 @@ from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import file_digest
 from consul_docker_host.package.archive_sources import KEY_NAME
-from consul_docker_host.repository.rpms import read_rpm
 from consul_docker_host.repository.signing import signer
+from consul_docker_host.repository.yum import read_rpm
 
 
 @pytest.mark.needs("libglib2.0-0t64")

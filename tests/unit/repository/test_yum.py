@@ -10,8 +10,8 @@ import pytest
 from consul_docker_host.core.run import run
 from consul_docker_host.package.archive_sources import KEY_NAME
 from consul_docker_host.repository import yum
-from consul_docker_host.repository.rpms import read_rpm
 from consul_docker_host.repository.signing import GPG, signer
+from consul_docker_host.repository.yum import read_rpm
 
 REPO = "{http://linux.duke.edu/metadata/repo}"
 COMMON = "{http://linux.duke.edu/metadata/common}"
