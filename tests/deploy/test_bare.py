@@ -5,11 +5,11 @@ import shutil
 import pytest
 
 from consul_docker_host.core.run import network_environment
+from consul_docker_host.testbed.bases import with_engine
 from consul_docker_host.testbed.consul_binary import VERSION
 from consul_docker_host.testbed.distributions import read_distributions
 from consul_docker_host.testbed.images import SSHD, derived_image, prepare
 from consul_docker_host.testbed.rpm import rpm_image
-from consul_docker_host.testbed.with_docker import with_engine
 from pyinfra_deploy.remote import script
 from tests.deploy.kit import NO_ANSWER, changes, fleet_of, of, trouble
 from tests.repository.site import fingerprints

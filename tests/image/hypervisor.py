@@ -5,13 +5,13 @@ import contextlib
 import json
 import shutil
 import socket
+import subprocess
 import time
 from dataclasses import dataclass
 from pathlib import Path
 
 from consul_docker_host.core.run import run, start
 from consul_docker_host.image.boot_test import FIXED_ADDRESSES, text_of
-from consul_docker_host.testbed.engine import Handle
 from consul_docker_host.testbed.speed import scaled
 from tests.support.machines.kvm import has_kvm
 from tests.support.machines.lan import Lan, mac_of
@@ -55,7 +55,7 @@ class Guest:
     lan: Lan
     number: int
     hardware: str
-    handle: Handle | None = None
+    handle: subprocess.Popen[bytes] | None = None
 
     def create(self, image, first_boot):
         """Give it a larger copy of the image, and a CD-ROM with these files for cloud-init."""

@@ -27,7 +27,6 @@ from consul_docker_host.image.boot_test import EMULATORS, Machine, cloud_config,
 from consul_docker_host.image.bootstrap import CACHE
 from consul_docker_host.image.manifest import Manifest, read_manifest
 from consul_docker_host.testbed.consul import consul_package
-from consul_docker_host.testbed.engine import Handle
 from consul_docker_host.testbed.speed import scaled
 from tests.support.machines.hosts import image_tar
 from tests.support.machines.kvm import has_kvm
@@ -182,7 +181,7 @@ def assert_provisioned(manifest: Manifest) -> None:
     ]
 
 
-def start_image(work: Workspace, log: Path, *options: str, consul: Path | None = None) -> Handle:
+def start_image(work: Workspace, log: Path, *options: str, consul: Path | None = None) -> subprocess.Popen[bytes]:
     """Start `inv image` and return at once; ``consul`` as for `inv_image`."""
     argv = ["env", f"--chdir={work.root}", *passed(), sys.executable, "-m", "invoke", "image", "--no-proof"]
     return start([*argv, "--no-compress", f"--with=consul={consul or consul_package()}", *options], log=log)
@@ -241,7 +240,7 @@ def kill_image_at(made: Made, log: Path, pattern: str, *options: str) -> None:
     assert images_of(made) == before, pattern
 
 
-def end(made: Made, bake: Handle, moment: str) -> None:
+def end(made: Made, bake: subprocess.Popen[bytes], moment: str) -> None:
     """Kill a bake; fail where it leaves anything at work."""
     os.kill(bake.pid, signal.SIGKILL)
     bake.wait(timeout=scaled(20))
@@ -296,7 +295,7 @@ class Booted:
     folder: Path
     machine: Machine
     network: tuple[str, ...]
-    handle: Handle | None = field(default=None)
+    handle: subprocess.Popen[bytes] | None = field(default=None)
 
     def switch_on(self) -> None:
         """Start its QEMU."""

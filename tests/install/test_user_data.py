@@ -14,10 +14,10 @@ import pytest
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT
 from consul_docker_host.image.ordering import PRELOAD_UNIT
+from consul_docker_host.testbed.bases import with_engine
 from consul_docker_host.testbed.consul import consul_image
 from consul_docker_host.testbed.images import prepare, put_bytes, put_file, temporary_image
 from consul_docker_host.testbed.lab import reboot
-from consul_docker_host.testbed.with_docker import with_engine
 from tests.host.consul.test_outage_servers import make_certificates
 from tests.image.kit import write_shop
 from tests.support.containers.application import DEBIAN

@@ -2,11 +2,11 @@
 
 import pytest
 
+from consul_docker_host.testbed.bases import with_engine
 from consul_docker_host.testbed.consul import consul_image
 from consul_docker_host.testbed.distributions import Family
 from consul_docker_host.testbed.images import base_image
 from consul_docker_host.testbed.smoke import DEB, RPM, WITH_DOCKER
-from consul_docker_host.testbed.with_docker import with_engine
 from tests.deploy.kit import ssh_image
 from tests.support.fixtures import engine, lab
 from tests.support.schedule import pytest_xdist_make_scheduler

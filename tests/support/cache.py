@@ -16,8 +16,9 @@ from docker.errors import APIError
 
 from consul_docker_host.core.architectures import ARCHITECTURES
 from consul_docker_host.core.workspace import ROOT, content_key
+from consul_docker_host.testbed.bases import docker_recipe
 from consul_docker_host.testbed.distributions import Family, read_distributions
-from consul_docker_host.testbed.engine import answering, own_engine, running_engine
+from consul_docker_host.testbed.engine import OwnEngine, answering, running_engine
 from consul_docker_host.testbed.images import (
     KEPT,
     REPOSITORY,
@@ -31,7 +32,6 @@ from consul_docker_host.testbed.images import (
 from consul_docker_host.testbed.rpm import rpm_recipe
 from consul_docker_host.testbed.smoke import WITH_DOCKER
 from consul_docker_host.testbed.tools import LAST_RELEASE
-from consul_docker_host.testbed.with_docker import docker_recipe
 from tests.clients.hosts import RECIPE as WITH_CLIENTS
 from tests.repository.client import client_recipe
 from tests.support.containers import acme, application, database
@@ -168,7 +168,7 @@ def main() -> None:
         with running_engine() as client:
             remove_outdated(client)
             found = images(client)
-    elif client_now := answering(None) or own_engine().client():
+    elif client_now := answering(None) or OwnEngine().client():
         found = images(client_now)
         client_now.close()
     print(json.dumps({"sections": sections(), "images": found}))

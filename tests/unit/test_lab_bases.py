@@ -9,7 +9,7 @@ from docker.errors import ImageNotFound
 
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.workspace import ROOT
-from consul_docker_host.testbed import NeedsRootError, images, official, with_docker
+from consul_docker_host.testbed import NeedsRootError, images
 from consul_docker_host.testbed.bases import Bases
 from consul_docker_host.testbed.distributions import Family, read_distributions, select
 from consul_docker_host.testbed.images import system_recipe
@@ -20,8 +20,8 @@ def test_every_base_can_be_made_of_the_official_image(distribution, monkeypatch,
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
     client, prepare = MagicMock(), MagicMock()
     client.images.get.side_effect = ImageNotFound("the engine is empty")
-    monkeypatch.setattr(official, "prepare", prepare)
-    monkeypatch.setattr(with_docker, "prepare", MagicMock())
+    monkeypatch.setattr(images, "prepare", prepare)
+    monkeypatch.setattr("consul_docker_host.testbed.bases.prepare", MagicMock())
     bases = Bases(client=client, distribution=distribution, prefers_official=bool(distribution.suite))
 
     def installed_and_downloaded():
@@ -47,7 +47,7 @@ def test_a_base_that_fails_names_the_end_of_its_release(
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
     client, failing = MagicMock(), MagicMock(side_effect=kind("404 Not Found"))
     client.images.get.side_effect = ImageNotFound("the engine is empty")
-    monkeypatch.setattr(official, "prepare", failing)
+    monkeypatch.setattr(images, "prepare", failing)
     monkeypatch.setattr(images, "make_tar", failing)
     with pytest.raises(kind, match="404 Not Found") as caught:
         base(Bases(client=client, distribution=select(name)[0], prefers_official=prefers_official))

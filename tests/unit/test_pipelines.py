@@ -16,7 +16,7 @@ from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT
 from consul_docker_host.project.pipelines import EXAMPLE_SOURCE, SERVERS
 from consul_docker_host.testbed.consul_binary import consul_folder
-from consul_docker_host.testbed.engine import own_engine
+from consul_docker_host.testbed.engine import OwnEngine
 from consul_docker_host.testbed.images import use_file
 from tests.support.documented import pipeline_commands
 from tests.support.needs import need
@@ -205,7 +205,7 @@ def test_gitlab_caches_consul_and_the_base_images_but_not_the_engines_data(tmp_p
     cache = Template(pipeline["variables"]["XDG_CACHE_HOME"]).substitute(CI_PROJECT_DIR=tmp_path)
     monkeypatch.setenv("XDG_CACHE_HOME", cache)
     kept = [tmp_path / path for path in pipeline["package"]["cache"]["paths"]]
-    folders = (consul_folder(), use_file("an image"), own_engine().data)
+    folders = (consul_folder(), use_file("an image"), OwnEngine().data)
     assert [any(map(folder.is_relative_to, kept)) for folder in folders] == [True, True, False]
 
 

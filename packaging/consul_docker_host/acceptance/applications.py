@@ -48,14 +48,17 @@ def prepare(server: InstalledHost) -> list[str]:
     loaded: set[Path] = set()
     for application in wanted:
         for archive in (each for each in application.archives if each not in loaded):
-            if fault := container_images.load_file(server, archive):
-                left_out[application.name] = ("fail", fault)
-            else:
+            try:
+                container_images.load_file(server, archive)
                 loaded.add(archive)
-    for application in wanted:
-        for image in application.images:
-            if application.name not in left_out and (verdict := container_images.provide(server, image)):
-                left_out[application.name] = verdict
+            except container_images.LeftOutError as error:
+                left_out[application.name] = (error.outcome, str(error))
+    for application in (each for each in wanted if each.name not in left_out):
+        try:
+            for image in application.images:
+                container_images.provide(server, image)
+        except container_images.LeftOutError as error:
+            left_out[application.name] = (error.outcome, str(error))
     server.put(LEFT_OUT, json.dumps(left_out))
     return [each.name for each in wanted if each.name not in left_out]
 

@@ -5,7 +5,6 @@
 import shlex
 
 import docker
-from docker.models.containers import Container
 
 from consul_docker_host.acceptance import SCRIPTS
 from consul_docker_host.acceptance.consul import Consul
@@ -15,20 +14,19 @@ from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.report import say
 from consul_docker_host.core.run import network_environment
 from consul_docker_host.core.workspace import file_digest
-from consul_docker_host.testbed import official, system_packages, tools
+from consul_docker_host.testbed import official, tools
 from consul_docker_host.testbed.bases import Bases
 from consul_docker_host.testbed.consul import consul_rpm_image
 from consul_docker_host.testbed.consul_binary import SOURCE
-from consul_docker_host.testbed.images import derived_image, prepare, put_file
+from consul_docker_host.testbed.images import prepared_layer
 from consul_docker_host.testbed.rpm import content, source_files
 
 TREE = "/var/tmp/consul"
-PREPARE_SECONDS = 900
 
 
 def ensure_tools(*names: str) -> None:
     """Install these system packages as root, or raise BuildError with the command that installs them."""
-    system_packages.ensure_packages(tuple(tools.packages()[name] for name in names))
+    tools.ensure_packages([tools.packages()[name] for name in names])
 
 
 def is_official(client: docker.DockerClient, subject: Subject) -> bool:
@@ -53,7 +51,10 @@ def host_image(client: docker.DockerClient, subject: Subject, consul: Consul) ->
         ensure_tools("mmdebstrap", "debian-archive-keyring")
     if subject.is_deb:
         base = _with_docker_and_consul(client, bases.docker_host(), consul)
-        return _with_downloads(client, _with_compose(client, base) if subject.applications else base, subject)
+        if subject.applications:
+            command = _command("compose.sh")
+            base = prepared_layer(client, base, "compose", command, key=[command], is_online=True)
+        return _with_downloads(client, base, subject)
     program, version = consul.program, consul.package_version
     if subject.is_simulated:
         return _with_simulated(client, consul_rpm_image(client, bases.host(), program, version), subject)
@@ -68,27 +69,11 @@ def _command(name: str, *arguments: str) -> str:
 
 
 def _with_docker_and_consul(client: docker.DockerClient, base: str, consul: Consul) -> str:
-    binary, files = consul.program, source_files(SOURCE / "package")
+    sources, programs = source_files(SOURCE / "package"), {f"{TREE}/usr/bin/consul": consul.program}
+    files = {f"{TREE}/{name}": path for name, path in sources.items()}
     command = _command("image.sh", TREE, consul.package_version)
-
-    def change(container: Container) -> None:
-        for name, path in files.items():
-            put_file(container, f"{TREE}/{name}", path)
-        put_file(container, f"{TREE}/usr/bin/consul", binary, mode=0o755)
-        prepare(container, command, seconds=PREPARE_SECONDS)
-
-    return derived_image(client, base, "own", key=[command, binary.parent.name, *content(files)], change=change)
-
-
-def _with_compose(client: docker.DockerClient, base: str) -> str:
-    command = _command("compose.sh")
-
-    def change(container: Container) -> None:
-        prepare(container, command, seconds=PREPARE_SECONDS)
-
-    return derived_image(
-        client, base, "compose", key=[command], change=change, network_mode="host", environment=network_environment()
-    )
+    key = [command, consul.program.parent.name, *content(sources)]
+    return prepared_layer(client, base, "own", command, key=key, files=files, programs=programs)
 
 
 def _with_downloads(client: docker.DockerClient, base: str, subject: Subject) -> str:
@@ -97,24 +82,16 @@ def _with_downloads(client: docker.DockerClient, base: str, subject: Subject) ->
         return base
     packages = {f"/var/tmp/{n}.deb": path for n, path in enumerate((subject.package, subject.earlier)) if path}
     command = _command("dependencies.sh", "download", *packages)
-
-    def change(container: Container) -> None:
-        for target, path in packages.items():
-            put_file(container, target, path)
-        try:
-            prepare(container, command, seconds=PREPARE_SECONDS)
-        except BuildError as error:
-            said = "\n".join(f"    {line}" for line in error.message.splitlines()[-8:])
-            note = proxy.note_of(network_environment())
-            raise BuildError(
-                f"{subject.distribution.name}: the package's dependencies cannot be downloaded {note}\n{said}",
-                hint="package.depends must name packages of the distribution's own archive, which must be reachable",
-            ) from error
-
     key = [command, *subject.depends, file_digest(subject.earlier) if subject.earlier else ""]
-    return derived_image(
-        client, base, "deps", key=key, change=change, network_mode="host", environment=network_environment()
-    )
+    try:
+        return prepared_layer(client, base, "deps", command, key=key, files=packages, is_online=True)
+    except BuildError as error:
+        said = "\n".join(f"    {line}" for line in error.message.splitlines()[-8:])
+        note = proxy.note_of(network_environment())
+        raise BuildError(
+            f"{subject.distribution.name}: the package's dependencies cannot be downloaded {note}\n{said}",
+            hint="package.depends must name packages of the distribution's own archive, which must be reachable",
+        ) from error
 
 
 def _with_simulated(client: docker.DockerClient, base: str, subject: Subject) -> str:
@@ -123,4 +100,4 @@ def _with_simulated(client: docker.DockerClient, base: str, subject: Subject) ->
     if not names:
         return base
     command = _command("dependencies.sh", "simulate", *names)
-    return derived_image(client, base, "deps", key=[command], change=lambda container: prepare(container, command))
+    return prepared_layer(client, base, "deps", command, key=[command])

@@ -214,8 +214,8 @@ def prepare_host(host: InstalledHost, applications: Collection[str] = ()) -> Non
         host.put("/etc/consul.d/zz-cdh-test.json", json.dumps({"primary_datacenter": consul["datacenter"]}))
 
 
-def manage(host: InstalledHost, action: str, argument: str) -> str:
-    """Install or remove a package, and return the output of the package manager."""
+def manage(host: InstalledHost, action: str, argument: str) -> None:
+    """Install or remove a package."""
     if host.subject.is_deb:
         words = ["apt-get", "--yes", "purge" if action == "remove" else action]
         if host.subject.given_files:
@@ -223,9 +223,7 @@ def manage(host: InstalledHost, action: str, argument: str) -> str:
             words.append("--option=Dpkg::Options::=--force-confold")
     else:
         words = ["dnf", "--assumeyes", "--setopt=clean_requirements_on_remove=False", action]
-    return host.run(
-        [*words, argument], seconds=INSTALL_SECONDS, environment={"DEBIAN_FRONTEND": "noninteractive"}
-    ).output
+    host.run([*words, argument], seconds=INSTALL_SECONDS, environment={"DEBIAN_FRONTEND": "noninteractive"})
 
 
 def own_files(host: InstalledHost) -> list[str]:
@@ -234,15 +232,15 @@ def own_files(host: InstalledHost) -> list[str]:
     return sorted(found.stdout.splitlines())
 
 
-def install(host: InstalledHost, package: Path) -> str:
+def install(host: InstalledHost, package: Path) -> None:
     """Install a package with its dependencies."""
     target = f"/var/tmp/package{package.suffix}"
     put_file(host.container, target, package)
-    return manage(host, "install", target)
+    manage(host, "install", target)
 
 
 def start(host: InstalledHost) -> None:
-    """Start the site's name server, write the secrets, and wait until Consul's names resolve. It may be repeated."""
+    """Start the site's name server, write the secrets, and wait until Consul's names resolve."""
     start_name_server(host)
     _write_keys(host)
     # It reports the missing tokens as a failure, and only a running Consul can create them. An application that fails
@@ -251,7 +249,7 @@ def start(host: InstalledHost) -> None:
     host.run([PROJECT, "apply"], check=is_checked and not token_files(host.settings), seconds=APPLY_SECONDS)
     use_daemon_dns(host)
     eventually(host, lambda: host.api("/v1/status/leader"), "Consul elects a leader")
-    if token_files(host.settings) and not host.file(f"{WORK}/has-tokens").exists:
+    if token_files(host.settings):
         _write_tokens(host)
         host.run([PROJECT, "apply"], check=is_checked, seconds=APPLY_SECONDS)
     await_server_name(host)
@@ -315,8 +313,6 @@ def eventually(host: InstalledHost, condition: Callable[[], object], what: str, 
 
 def start_name_server(host: InstalledHost) -> None:
     """Start the name server of the site, which runs on the server."""
-    if host.service("cdh-test-site").is_active:
-        return
     # Under another name, so that nothing takes it for the host's own dnsmasq.
     host.run(["cp", "/usr/sbin/dnsmasq", f"{WORK}/site-dns"])
     unit = ["systemd-run", "--unit=cdh-test-site", "--property=NetworkNamespacePath=/run/netns/site"]
@@ -334,8 +330,6 @@ def write_secrets(host: InstalledHost, texts: Mapping[str, str]) -> None:
 
 def _write_keys(host: InstalledHost) -> None:
     consul, texts = host.subject.consul, {}
-    if host.file(f"{WORK}/has-keys").exists:
-        return
     if consul["gossip_key_file"]:
         texts[consul["gossip_key_file"]] = base64.b64encode(os.urandom(32)).decode() + "\n"
     if consul["ca_file"]:
@@ -346,7 +340,6 @@ def _write_keys(host: InstalledHost) -> None:
             texts[path] = texts.get(path, "") + host.file(f"{WORK}/{name}.pem").text
     if texts:
         write_secrets(host, texts)
-    host.run(["touch", f"{WORK}/has-keys"])
 
 
 def _write_tokens(host: InstalledHost) -> None:
@@ -366,4 +359,3 @@ def _write_tokens(host: InstalledHost) -> None:
         host.api(f"/v1/acl/token/{ANONYMOUS}", method="PUT", data={"Policies": [{"Name": "dns"}]})
     tokens = {path: host.api("/v1/acl/token", method="PUT", data={"Policies": own}) for path, own in policies.items()}
     write_secrets(host, {path: f"{token['SecretID']}\n" for path, token in tokens.items()})
-    host.run(["touch", f"{WORK}/has-tokens"])

@@ -29,7 +29,7 @@ from consul_docker_host.core.report import say, stage
 from consul_docker_host.core.run import follow
 from consul_docker_host.core.workspace import ROOT
 from consul_docker_host.testbed import speed
-from consul_docker_host.testbed.engine import answering, own_engine, running_engine
+from consul_docker_host.testbed.engine import OwnEngine, answering, running_engine
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.lab import Lab
 
@@ -56,7 +56,7 @@ def engine() -> Iterator[tuple[docker.DockerClient, str | None]]:
         client.close()
     elif os.geteuid() == 0:
         ensure_tools("docker.io", "iptables")
-        url = own_engine().url
+        url = OwnEngine().url
     try:
         with running_engine() as client:
             yield client, url

@@ -4,7 +4,7 @@ import re
 from pathlib import Path
 from typing import Any
 
-from pydantic import BaseModel, ConfigDict, Field
+from pydantic import BaseModel, Field
 
 from consul_docker_host.testbed.distributions import Distribution, Family
 
@@ -14,27 +14,23 @@ VARIABLE = "CONSUL_DOCKER_HOST_SUBJECT"
 NAME = re.compile(r"[\w/][\w.+/-]*(\([\w.:+-]+\))?")
 
 
-class ConsulLimits(BaseModel):
+class ConsulLimits(BaseModel, frozen=True):
     """What the test hosts' Consul cannot do.
 
     ``unregistered`` is why it registers no [[services]]; with ``is_on_real_hosts`` the Consul of the settings does not
     either.
     """
 
-    model_config = ConfigDict(frozen=True)
-
     has_dns_token: bool = True
     unregistered: str = ""
     is_on_real_hosts: bool = False
 
 
-class Application(BaseModel):
+class Application(BaseModel, frozen=True):
     """An application: the images that it runs, the files that have some, and the content of its secrets file.
 
     ``files`` has throwaway content for the host's files that it reads, and ``data`` names where it keeps data.
     """
-
-    model_config = ConfigDict(frozen=True)
 
     name: str
     images: tuple[str, ...] = ()
@@ -46,7 +42,7 @@ class Application(BaseModel):
     secret_owners: dict[str, int] = Field(default_factory=dict)
 
 
-class Subject(BaseModel):
+class Subject(BaseModel, frozen=True):
     """A package on a distribution.
 
     ``files`` has the mode and SHA-256 of each path. ``container`` is the server, ``client`` the client and ``spare``
@@ -55,8 +51,6 @@ class Subject(BaseModel):
     ``is_init``, and ``no_client`` is why the package cannot run on a client. ``units`` are those of the overlay.
     ``given_files`` are those of test.files.
     """
-
-    model_config = ConfigDict(frozen=True)
 
     distribution: Distribution
     package: Path

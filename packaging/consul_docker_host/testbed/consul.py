@@ -11,14 +11,13 @@ import tempfile
 from pathlib import Path
 
 import docker
-from docker.models.containers import Container
 
 from consul_docker_host.core import run
 from consul_docker_host.core.locks import Lock
 from consul_docker_host.core.workspace import content_key, replacing
 from consul_docker_host.testbed.consul_binary import SOURCE, VERSION, architecture, consul_binary, consul_folder
 from consul_docker_host.testbed.distributions import Distribution, Family
-from consul_docker_host.testbed.images import derived_image, prepare, put_file
+from consul_docker_host.testbed.images import prepared_layer
 from consul_docker_host.testbed.rpm import CONSUL_REPOSITORY, consul_repository_image
 
 SCRIPTS = ("preinst", "postinst", "prerm", "postrm")
@@ -60,22 +59,16 @@ def consul_image(client: docker.DockerClient, base: str, distribution: Distribut
     """Return the base with Consul installed, neither enabled nor running: one layer, not a copy for each test."""
     if distribution.family is Family.RPM:
         return consul_rpm_image(client, base, consul_binary(), VERSION)
-    package = consul_package()
-
-    def install(container: Container) -> None:
-        put_file(container, "/var/tmp/consul.deb", package)
-        prepare(container, "dpkg -i /var/tmp/consul.deb; rm /var/tmp/consul.deb")
-
-    return derived_image(client, base, "consul", key=[package.name], change=install)
+    package, target = consul_package(), "/var/tmp/consul.deb"
+    command = f"dpkg -i {target}; rm {target}"
+    return prepared_layer(client, base, "consul", command, key=[package.name], files={target: package})
 
 
 def consul_rpm_image(client: docker.DockerClient, base: str, binary: Path, version: str) -> str:
     """Return an rpm distribution's base with this program installed as Consul's package."""
     repository = consul_repository_image(client, base, binary, SOURCE / "package", version)
     command = f"rpm -i {CONSUL_REPOSITORY}/consul-*.rpm"
-    return derived_image(
-        client, repository, "consul", key=[command], change=lambda container: prepare(container, command)
-    )
+    return prepared_layer(client, repository, "consul", command, key=[command])
 
 
 def consul_repository(client: docker.DockerClient, base: str) -> str:

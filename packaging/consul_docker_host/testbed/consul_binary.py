@@ -34,7 +34,7 @@ DOWNLOAD_SECONDS = 300.0
 
 
 class UnavailableError(BuildError):
-    """A release can neither be downloaded nor built."""
+    """A release cannot be downloaded, or cannot be built either."""
 
 
 def architecture() -> str:
@@ -60,8 +60,10 @@ def consul_binary(version: str = VERSION, machine: str = "") -> Path:
     with Lock(binary.parent / "lock"):
         if not binary.exists():
             with replacing(binary, mode=0o755) as beside:
-                if failure := download(version, beside, machine):
-                    _build(version, beside, machine, failure=failure)
+                try:
+                    fetch_release(version, beside, machine)
+                except UnavailableError as error:
+                    _build(version, beside, machine, failure=error.message)
                 if machine in ("", architecture()):
                     check_version(beside, version)
     return binary
@@ -85,13 +87,8 @@ def cached_releases(series: str) -> list[str]:
     return [release for release in releases if (consul_folder(release) / "consul").exists()]
 
 
-def fetch_release(version: str, target: Path, machine: str = "", *, product: str = "consul") -> bool:
-    """Download HashiCorp's own program to ``target``; return False if the site does not answer in time."""
-    return not download(version, target, machine, product=product)
-
-
-def download(version: str, target: Path, machine: str = "", *, product: str = "consul") -> str:
-    """Download HashiCorp's own program to ``target``; return the URL that failed with its reason, else nothing."""
+def fetch_release(version: str, target: Path, machine: str = "", *, product: str = "consul") -> None:
+    """Download HashiCorp's own program to ``target``; UnavailableError has the URL that failed, with its reason."""
     site = (index.mirror() if product == "consul" else "") or f"{RELEASES}/{product}"
     name, place = f"{product}_{version}_linux_{machine or architecture()}.zip", f"{site}/{version}"
     with tempfile.TemporaryDirectory(prefix=f"{product}-") as folder:
@@ -100,11 +97,10 @@ def download(version: str, target: Path, machine: str = "", *, product: str = "c
             try:
                 fetch(url, path, connect=CONNECT_SECONDS, seconds=DOWNLOAD_SECONDS)
             except OSError as error:  # no route, no such name, refused, too slow
-                return f"{url}: {getattr(error, 'reason', error)} {proxy.note(url)}"
+                raise UnavailableError(f"{url}: {getattr(error, 'reason', error)} {proxy.note(url)}") from error
         check_digest(archive, name=name, sums=sums, source=f"{place}/{name}", hint="try again later")
         with zipfile.ZipFile(archive) as opened, opened.open(product) as program, target.open("wb") as output:
             shutil.copyfileobj(program, output)
-    return ""
 
 
 def is_buildable(version: str) -> bool:

@@ -11,9 +11,8 @@ import signal
 import socket
 import time
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass
 from pathlib import Path
-from typing import Protocol
+from typing import Any
 
 import docker
 from docker.errors import APIError, DockerException
@@ -34,54 +33,29 @@ START_SECONDS = 60.0
 STOP_SECONDS = 45.0
 
 
-class Handle(Protocol):
-    """What `run.start` returns, as far as it matters here."""
-
-    pid: int
-
-    def wait(self, timeout: float | None = None) -> int:
-        """Return the exit code as soon as it has ended."""
-
-
 # An engine may outlive the process that started it, when another still uses it. Its handle is kept here because
 # Python complains about a handle that is dropped while its program runs.
-_started: list[Handle] = []
+_started: list[Any] = []
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
 class OwnEngine:
-    """The files of an engine of ours.
+    """The files of the engine that belongs to this user's cache.
 
     The data folder is in the cache, so that imported images stay warm. Sockets are in a short folder of their own:
     a Unix socket's path ends at 108 bytes, and containerd adds some to ours.
     """
 
-    data: Path
-    runtime: Path
-
-    @property
-    def socket(self) -> Path:
-        """Where the engine listens."""
-        return self.runtime / "docker.sock"
-
-    @property
-    def pid_file(self) -> Path:
-        """Where the engine notes its process."""
-        return self.runtime / "docker.pid"
-
-    @property
-    def url(self) -> str:
-        """The address for clients."""
-        return f"unix://{self.socket}"
+    def __init__(self) -> None:
+        self.data = cache_folder("engine")
+        self.runtime = Path("/run", f"cdh-test-{content_key([str(self.data)])[:8]}")
+        self.socket = self.runtime / "docker.sock"
+        self.url = f"unix://{self.socket}"
+        self.pid_file = self.runtime / "docker.pid"
+        self.containerd_pid_file = self.runtime / "exec" / "containerd" / "containerd.pid"
 
     def client(self) -> docker.DockerClient | None:
         """Return a client if the engine answers."""
         return answering(self.url)
-
-    @property
-    def containerd_pid_file(self) -> Path:
-        """Where the engine notes the process of its containerd."""
-        return self.runtime / "exec" / "containerd" / "containerd.pid"
 
     def process(self, pid_file: Path) -> int | None:
         """Return the process that the file names; None if it is gone, or its number was given to another program."""
@@ -91,12 +65,6 @@ class OwnEngine:
         except OSError, ValueError:
             return None
         return pid if str(self.runtime).encode() in command else None
-
-
-def own_engine() -> OwnEngine:
-    """Return the engine that belongs to this user's cache."""
-    data = cache_folder("engine")
-    return OwnEngine(data=data, runtime=Path("/run", f"cdh-test-{content_key([str(data)])[:8]}"))
 
 
 def answering(url: str | None) -> docker.DockerClient | None:
@@ -126,18 +94,16 @@ def is_listening(path: str) -> bool:
 def running_engine() -> Iterator[docker.DockerClient]:
     """Give a client of an engine that runs until the block ends."""
     if client := answering(None):
-        try:
+        with contextlib.closing(client):
             remove_orphans(client)
             yield client
-        finally:
-            client.close()
         return
     if os.geteuid() != 0:
         raise BuildError(
             "no Docker engine answers, and only root can start one",
             hint="start Docker and join its group, set DOCKER_HOST, or run the tests as root with docker.io installed",
         )
-    with shared_engine(own_engine()) as client:
+    with shared_engine(OwnEngine()) as client:
         yield client
 
 

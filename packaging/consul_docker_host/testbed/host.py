@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from docker.models.containers import Container
 
 from consul_docker_host.core.run import Result, failure_text
-from consul_docker_host.testbed.engine import answering, own_engine
+from consul_docker_host.testbed.engine import OwnEngine, answering
 from consul_docker_host.testbed.images import EXIT_SECONDS, execute, put_bytes
 from consul_docker_host.testbed.machine import COMMAND_SECONDS, Machine
 from consul_docker_host.testbed.shell import run_in
@@ -83,6 +83,6 @@ class Host(Machine):
 
     def enter_command(self) -> str:
         """Return the command by which a user enters the host."""
-        engine = own_engine()
+        engine = OwnEngine()
         option = "" if answering(None) else f"-H {engine.url} "
         return f"docker {option}exec -it {self.container.name} sh"

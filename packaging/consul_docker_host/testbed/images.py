@@ -14,7 +14,7 @@ import tempfile
 import time
 import uuid
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
@@ -32,6 +32,7 @@ from consul_docker_host.testbed.engine import make_labels
 
 REPOSITORY = "consul-docker-host-test"
 MMDEBSTRAP_SECONDS = 900.0
+PREPARE_SECONDS = 900.0
 # A mirror may stand still for weeks, and a release that is not out yet then counts as expired. So does the last
 # index of a release that has ended.
 APT_OPTIONS = dict.fromkeys(("bullseye", "forky", "sid"), ("--aptopt=Acquire::Check-Valid-Until false",))
@@ -80,7 +81,7 @@ class Recipe:
     name: str
     suite: str
     include: tuple[str, ...]
-    hooks: tuple[str, ...] = field(default=())
+    hooks: tuple[str, ...] = ()
 
     def __post_init__(self) -> None:
         """Refuse a distribution that mmdebstrap cannot make."""
@@ -246,6 +247,29 @@ def derived_image(
             change(container)
             commit(container, tag)
     return tag
+
+
+def prepared_layer(
+    client: docker.DockerClient,
+    base: str,
+    name: str,
+    command: str,
+    *,
+    key: Iterable[str],
+    files: Mapping[str, Path] = frozendict(),
+    programs: Mapping[str, Path] = frozendict(),
+    is_online: bool = False,
+) -> str:
+    """Return the image in which a line of shell has run, with ``files`` and ``programs`` at their paths."""
+
+    def change(container: Container) -> None:
+        for target, path in {**files, **programs}.items():
+            put_file(container, target, path, mode=0o755 if target in programs else 0o644)
+        prepare(container, command, seconds=PREPARE_SECONDS)
+
+    # This machine's resolver and proxies hold for a container that shares its network.
+    network, environment = ("host", run.network_environment()) if is_online else ("none", {})
+    return derived_image(client, base, name, key=key, change=change, network_mode=network, environment=environment)
 
 
 def commit(container: Container, tag: str) -> None:

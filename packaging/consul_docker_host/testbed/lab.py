@@ -21,11 +21,11 @@ from docker.types import IPAMConfig, IPAMPool, Mount
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.locks import Lock
 from consul_docker_host.core.workspace import cache_folder, content_key
+from consul_docker_host.testbed import script
 from consul_docker_host.testbed.engine import make_labels
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.images import UNCONFINED, put_bytes
 from consul_docker_host.testbed.shell import close_shells
-from consul_docker_host.testbed.sources import script
 from consul_docker_host.testbed.speed import scaled
 
 BOOT_SECONDS = 60.0
@@ -64,11 +64,6 @@ class CgroupMode:
     name: str
     namespace: str
     mount: str = ""  # how the machine's own tree is mounted; empty: the namespace's tree, made writable
-
-    def options(self) -> dict[str, object]:
-        """Return what the SDK takes."""
-        volumes = [f"/sys/fs/cgroup:/sys/fs/cgroup:{self.mount}"] if self.mount else []
-        return {"cgroupns": self.namespace, "volumes": volumes}
 
 
 MODES = {
@@ -115,8 +110,7 @@ class Lab:
         before the host boots; ``seconds`` is the timeout of the boot.
         """
         mode = self._mode or self.probe(image)
-        container = self.create(image, name=name, mode=mode, resolv_conf=resolv_conf)
-        try:
+        with self.create(image, name=name, mode=mode, resolv_conf=resolv_conf) as container:
             for path, data in (files or {}).items():
                 put_bytes(container, path, data)
             container.start()
@@ -125,17 +119,14 @@ class Lab:
                 raise BuildError(f"{name}: systemd did not come up within {seconds:g} s\n{host.report()}")
             with self.around(host):
                 yield host
-        finally:
-            close_shells(container)
-            with contextlib.suppress(APIError):
-                container.remove(force=True, v=True)
 
-    def create(self, image: str, *, name: str, mode: CgroupMode, resolv_conf: str = "") -> Container:
-        """Make the container of a host, without starting it.
+    @contextlib.contextmanager
+    def create(self, image: str, *, name: str, mode: CgroupMode, resolv_conf: str = "") -> Iterator[Container]:
+        """Give the container of a host without starting it, removed at the end of the block.
 
         What its boot needs comes by arguments: an image that is made of the host would keep its environment.
         """
-        return self.client.containers.create(
+        container = self.client.containers.create(
             image,
             ["sh", "-c", BOOT, "boot", resolv_conf, "" if mode.mount else "yes"],
             name=f"cdh-{name}-{uuid.uuid4().hex[:8]}",
@@ -148,8 +139,15 @@ class Lab:
             # An image of the host would inherit entries of `volumes`, but not these.
             mounts=[Mount(target=path, source=None) for path in DOCKER_DATA],
             stop_signal="SIGRTMIN+3",
-            **mode.options(),
+            cgroupns=mode.namespace,
+            volumes=[f"/sys/fs/cgroup:/sys/fs/cgroup:{mode.mount}"] if mode.mount else [],
         )
+        try:
+            yield container
+        finally:
+            close_shells(container)
+            with contextlib.suppress(APIError):
+                container.remove(force=True, v=True)
 
     def probe(self, image: str) -> CgroupMode:
         """Find out which way of giving the cgroup tree boots systemd here; remembered until the machine's next boot."""
@@ -169,16 +167,12 @@ class Lab:
 
     def boots(self, image: str, mode: CgroupMode) -> bool:
         """Say whether systemd comes up in this way."""
-        container = self.create(image, name="probe", mode=mode)
-        try:
-            container.start()
-            return is_booted(Host(container=container, name="probe"))
-        except APIError:
-            return False
-        finally:
-            close_shells(container)
-            with contextlib.suppress(APIError):
-                container.remove(force=True, v=True)
+        with self.create(image, name="probe", mode=mode) as container:
+            try:
+                container.start()
+                return is_booted(Host(container=container, name="probe"))
+            except APIError:
+                return False
 
 
 def is_booted(host: Host, seconds: float = BOOT_SECONDS) -> bool:

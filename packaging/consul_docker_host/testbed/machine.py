@@ -10,8 +10,7 @@ from dataclasses import dataclass, replace
 from typing import Protocol, runtime_checkable
 
 from consul_docker_host.core.run import Result, failure_text
-from consul_docker_host.testbed import speed
-from consul_docker_host.testbed.sources import script
+from consul_docker_host.testbed import script, speed
 
 COMMAND_SECONDS = 60.0
 # A question by a line of shell may take this long in a wait, so that one that hangs is asked again.

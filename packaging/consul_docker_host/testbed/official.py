@@ -8,18 +8,20 @@ from collections.abc import Sequence
 
 import docker
 from docker.errors import DockerException, ImageNotFound
-from docker.models.containers import Container
 
 from consul_docker_host.core.errors import BuildError
-from consul_docker_host.core.run import network_environment
+from consul_docker_host.testbed import SOURCES
 from consul_docker_host.testbed.distributions import Distribution, Family
-from consul_docker_host.testbed.images import DEPENDENCIES, SYSTEM, TOOLS, derived_image, prepare, put_file
+from consul_docker_host.testbed.images import (
+    DEPENDENCIES,
+    SYSTEM,
+    TOOLS,
+    prepared_layer,
+)
 from consul_docker_host.testbed.rpm import DNF, DNF_BY_ZYPPER
-from consul_docker_host.testbed.sources import SOURCES
 
 SOURCE = SOURCES / "official"
 TARGET = "/usr/src/official.sh"
-PREPARE_SECONDS = 900
 # Images of containers have few programs: Amazon Linux's lacks even find, and Fedora's hostname. Some have curl from a
 # smaller package, which the other one would conflict with, so the program is asked for.
 RPM_SYSTEM = (
@@ -60,22 +62,9 @@ def prepared_image(
     base = pulled(client, distribution)
     argument = f"'{' '.join(installed)}' '{' '.join(near)}'"
     files = {TARGET: SOURCE / script} | ({DNF: DNF_BY_ZYPPER} if distribution.manager == "zypper" else {})
-
-    def change(container: Container) -> None:
-        for target, path in files.items():
-            put_file(container, target, path, mode=0o755)
-        prepare(container, f"sh {TARGET} {argument}; rm {TARGET}", seconds=PREPARE_SECONDS)
-
-    return derived_image(
-        client,
-        base,
-        "official",
-        key=[*(path.read_text() for path in files.values()), argument],
-        change=change,
-        # The machine's own way out: its resolver and proxies hold for a container that shares its network.
-        network_mode="host",
-        environment=network_environment(),
-    )
+    key = [*(path.read_text() for path in files.values()), argument]
+    command = f"sh {TARGET} {argument}; rm {TARGET}"
+    return prepared_layer(client, base, "official", command, key=key, programs=files, is_online=True)
 
 
 def pulled(client: docker.DockerClient, distribution: Distribution) -> str:

@@ -8,11 +8,16 @@ from dataclasses import replace
 from pathlib import Path
 
 import docker
-from docker.models.containers import Container
 
+from consul_docker_host.testbed import SOURCES
 from consul_docker_host.testbed.distributions import Distribution
-from consul_docker_host.testbed.images import SYSTEM, TOOLS, Recipe, base_image, derived_image, prepare, put_file
-from consul_docker_host.testbed.sources import SOURCES
+from consul_docker_host.testbed.images import (
+    SYSTEM,
+    TOOLS,
+    Recipe,
+    base_image,
+    prepared_layer,
+)
 
 SOURCE = SOURCES / "rpm"
 TARGET = "/usr/src/test-rpms"
@@ -40,38 +45,26 @@ def rpm_image(client: docker.DockerClient, distribution: Distribution, *more: st
     """Return the image of a plain host with ``more``: dependencies in a local repository, none of them installed."""
     base = base_image(client, rpm_recipe(distribution, *more))
     sources = source_files(SOURCE)
-
-    def change(container: Container) -> None:
-        put_sources(container, sources)
-        prepare(container, f"sh {TARGET}/prepare.sh {TARGET}")
-
-    return derived_image(client, base, "rpm", key=content(sources), change=change)
+    files = {f"{TARGET}/{name}": path for name, path in sources.items()}
+    return prepared_layer(client, base, "rpm", f"sh {TARGET}/prepare.sh {TARGET}", key=content(sources), files=files)
 
 
 def zypper_image(client: docker.DockerClient, distribution: Distribution, *more: str) -> str:
     """Return the image of the same plain host, where zypper does what is asked of dnf."""
-
-    def change(container: Container) -> None:
-        put_file(container, DNF, DNF_BY_ZYPPER, mode=0o755)
-        prepare(container, ZYPPER_REPOSITORIES)
-
     key = [DNF_BY_ZYPPER.read_text(), ZYPPER_REPOSITORIES]
     # The root has rpm-N's name, because the tests of a repository use the same one.
     same = replace(distribution, name=distribution.name.replace("zypper", "rpm"))
-    return derived_image(client, rpm_image(client, same, "zypper", *more), "by-zypper", key=key, change=change)
+    base = rpm_image(client, same, "zypper", *more)
+    return prepared_layer(client, base, "by-zypper", ZYPPER_REPOSITORIES, key=key, programs={DNF: DNF_BY_ZYPPER})
 
 
 def consul_repository_image(client: docker.DockerClient, base: str, binary: Path, package: Path, version: str) -> str:
     """Return the base with a repository that has Consul; ``package`` is the folder of HashiCorp's files."""
     sources = source_files(package, below="package")
-
-    def change(container: Container) -> None:
-        put_sources(container, sources)
-        put_file(container, f"{TARGET}/consul", binary, mode=0o755)
-        prepare(container, f"sh {TARGET}/consul.sh {TARGET} {CONSUL_REPOSITORY} {version}")
-
+    files, programs = {f"{TARGET}/{name}": path for name, path in sources.items()}, {f"{TARGET}/consul": binary}
+    command = f"sh {TARGET}/consul.sh {TARGET} {CONSUL_REPOSITORY} {version}"
     key = [*content(sources), *content(source_files(SOURCE)), binary.parent.name]
-    return derived_image(client, base, "hashicorp", key=key, change=change)
+    return prepared_layer(client, base, "hashicorp", command, key=key, files=files, programs=programs)
 
 
 def source_files(folder: Path, *, below: str = "") -> dict[str, Path]:
@@ -83,9 +76,3 @@ def source_files(folder: Path, *, below: str = "") -> dict[str, Path]:
 def content(files: dict[str, Path]) -> list[str]:
     """Return what an image made of these files is kept by."""
     return [part for name, path in files.items() for part in (name, path.read_text())]
-
-
-def put_sources(container: Container, files: dict[str, Path]) -> None:
-    """Copy files below TARGET."""
-    for name, path in files.items():
-        put_file(container, f"{TARGET}/{name}", path)

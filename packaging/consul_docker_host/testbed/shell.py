@@ -1,6 +1,7 @@
-"""Run commands in a container through a shell that stays open, because `docker exec` costs more than most commands.
+"""Run commands in a container over a socket: through a shell that stays open, or with a stream as their input.
 
-Each command gets pipes of its own, so a program that it leaves in the background cannot write into a later answer.
+The shell stays open because `docker exec` costs more than most commands. Each command gets pipes of its own, so a
+program that it leaves in the background cannot write into a later answer.
 """
 
 import atexit
@@ -8,75 +9,86 @@ import contextlib
 import os
 import select
 import shlex
+import socket
 import threading
 import uuid
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import Any
 
 from docker.models.containers import Container
 
 from consul_docker_host.core.errors import BuildError
-from consul_docker_host.testbed.sources import script
+from consul_docker_host.core.run import Result
+from consul_docker_host.testbed import script
+from consul_docker_host.testbed.images import streams
 
 # As long as Docker waits for the streams of a program that has ended.
 STREAMS_SECONDS = 2.0
 KILLED = 137
 HEAD_BYTES = 8
 OPENING = script("open-shell.sh")
+FEED = script("feed.sh")
 _idle: dict[str, list[Shell]] = {}
 _lock = threading.Lock()
 
 
-class Shell:
+class Connection:
+    """The socket with the input and the outputs of a program in a container."""
+
+    def __init__(self, container: Container, argv: Sequence[str]) -> None:
+        api: Any = container.client.api
+        self._stream = api.exec_start(api.exec_create(container.id, list(argv), stdin=True)["Id"], socket=True)
+        self.socket = getattr(self._stream, "_sock", self._stream)
+        self.is_open = True
+
+    def close(self) -> None:
+        """Close the socket, which ends a program that waits for input."""
+        self.is_open = False
+        # The SDK keeps the answer, and with it the socket, alive through the stream.
+        for each in (getattr(self._stream, "_response", self._stream), self._stream, self.socket):
+            with contextlib.suppress(OSError):
+                each.close()
+
+
+class Shell(Connection):
     """One `sh` in a container, which runs one command at a time."""
 
     def __init__(self, container: Container) -> None:
-        api: Any = container.client.api
-        self._stream = api.exec_start(api.exec_create(container.id, ["sh"], stdin=True)["Id"], socket=True)
-        self._socket = getattr(self._stream, "_sock", self._stream)
-        self._socket.sendall(OPENING.encode())
-        self.is_open = True
+        super().__init__(container, ["sh"])
+        self.socket.sendall(OPENING.encode())
 
     def has_ended(self) -> bool:
         """Return whether an idle shell has gone, as at a reboot; otherwise it sends nothing."""
         waiting = select.poll()
-        waiting.register(self._socket, select.POLLIN)
+        waiting.register(self.socket, select.POLLIN)
         return bool(waiting.poll(0))
-
-    def close(self) -> None:
-        """End the shell."""
-        self.is_open = False
-        # The SDK keeps the answer, and with it the socket, alive through the stream.
-        for each in (getattr(self._stream, "_response", self._stream), self._stream, self._socket):
-            with contextlib.suppress(OSError):
-                each.close()
 
     def run(self, argv: Sequence[str], seconds: float) -> tuple[int, bytes, bytes]:
         """Return the exit code and both streams of a command; TimeoutError after ``seconds`` of silence."""
         mark = uuid.uuid4().hex.encode()
-        streams = {1: bytearray(), 2: bytearray()}
-        self._socket.settimeout(seconds)
-        self._socket.sendall(os.fsencode(shlex.join(["run", mark.decode(), *argv]) + "\n"))
+        outputs = {1: bytearray(), 2: bytearray()}
+        self.socket.settimeout(seconds)
+        self.socket.sendall(os.fsencode(shlex.join(["run", mark.decode(), *argv]) + "\n"))
         has_code = False
         try:
-            while not all(stream.endswith(mark + b"end") for stream in streams.values()):
+            while not all(stream.endswith(mark + b"end") for stream in outputs.values()):
                 head = self._read(HEAD_BYTES)
                 content = self._read(int.from_bytes(head[4:], "big"))
-                streams[head[0]] += content
-                if not has_code and mark in streams[1][-len(content) - len(mark) :]:
+                outputs[head[0]] += content
+                if not has_code and mark in outputs[1][-len(content) - len(mark) :]:
                     has_code = True
-                    self._socket.settimeout(STREAMS_SECONDS)
+                    self.socket.settimeout(STREAMS_SECONDS)
         except (EOFError, OSError) as error:
             self.close()
             if isinstance(error, TimeoutError) and not has_code:
                 raise
-        out, _, rest = bytes(streams[1]).partition(mark)
-        return int(rest[:3] or KILLED), out, bytes(streams[2]).partition(mark)[0]
+        out, _, rest = bytes(outputs[1]).partition(mark)
+        return int(rest[:3] or KILLED), out, bytes(outputs[2]).partition(mark)[0]
 
     def _read(self, count: int) -> bytes:
         data = b""
         while len(data) < count:
-            if not (part := self._socket.recv(count - len(data))):
+            if not (part := self.socket.recv(count - len(data))):
                 raise EOFError
             data += part
         return data
@@ -116,3 +128,30 @@ def close_shells(container: Container | None = None) -> None:
         for key in [str(container.id)] if container else list(_idle):
             for shell in _idle.pop(key, []):
                 shell.close()
+
+
+def feed(
+    containers: Sequence[Container], argv: Sequence[str], chunks: Iterable[bytes], *, seconds: float
+) -> list[Result]:
+    """Run a program in each container with the same input; TimeoutError after ``seconds`` of silence.
+
+    All output of a program is in the ``stdout`` of its result.
+    """
+    with contextlib.ExitStack() as stack:
+        words = ["sh", "-c", FEED, "feed", *argv]
+        sockets = [stack.enter_context(contextlib.closing(Connection(each, words))).socket for each in containers]
+        for each in sockets:
+            each.settimeout(seconds)
+        for chunk in filter(None, chunks):
+            for each in sockets:
+                each.sendall(b"%d\n%b" % (len(chunk), chunk))
+        for each in sockets:
+            each.sendall(b"0\n")
+        return [_read_result(each, argv) for each in sockets]
+
+
+def _read_result(connection: socket.socket, argv: Sequence[str]) -> Result:
+    out, error = streams(b"".join(iter(lambda: connection.recv(65536), b"")))
+    text, _, code = out.decode(errors="replace").rpartition("\n")
+    returncode = int(code) if code.isdecimal() else KILLED
+    return Result(argv=tuple(argv), returncode=returncode, stdout=text, stderr=error.decode(errors="replace"))

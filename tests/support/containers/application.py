@@ -7,11 +7,11 @@ import time
 from dataclasses import replace
 from pathlib import Path
 
+from consul_docker_host.testbed.bases import with_engine
 from consul_docker_host.testbed.consul import consul_image
 from consul_docker_host.testbed.distributions import select
 from consul_docker_host.testbed.images import SSHD, base_image, derived_image, prepare, system_recipe
 from consul_docker_host.testbed.lab import power_on, shut_down
-from consul_docker_host.testbed.with_docker import with_engine
 from tests.support.containers.publishing import LIMITS
 from tests.support.containers.settled import ready_image, settled_image
 from tests.support.machines.hosts import image_tar

@@ -5,8 +5,8 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from consul_docker_host.core.run import network_environment
+from consul_docker_host.testbed.bases import with_engine
 from consul_docker_host.testbed.images import PREPARE, SSHD, SYSTEM, Recipe, base_image, derived_image, prepare
-from consul_docker_host.testbed.with_docker import with_engine
 from tests.repository.site import fingerprints
 from tests.support.containers.application import DEBIAN, MAKE_KEYS
 from tests.support.first_boot.archives import NAME, NAMES, write_certificate

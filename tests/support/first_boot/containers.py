@@ -12,12 +12,11 @@ from pathlib import Path
 from docker.models.containers import Container
 
 from consul_docker_host.core.run import network_environment
-from consul_docker_host.testbed.bases import Bases
+from consul_docker_host.testbed.bases import Bases, with_engine
 from consul_docker_host.testbed.distributions import Family
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.images import derived_image, prepare
 from consul_docker_host.testbed.lab import Lab
-from consul_docker_host.testbed.with_docker import with_engine
 from tests.support.containers.upstream import Upstream
 from tests.support.first_boot.archives import Archives
 from tests.support.first_boot.seed import seed, trusting

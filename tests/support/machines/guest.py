@@ -3,6 +3,7 @@
 import contextlib
 import os
 import re
+import subprocess
 import sys
 import time
 from collections.abc import Iterator, Mapping, Sequence
@@ -12,7 +13,6 @@ from pathlib import Path
 from consul_docker_host.core import run
 from consul_docker_host.core.run import Result, failure_text
 from consul_docker_host.core.workspace import ROOT
-from consul_docker_host.testbed.engine import Handle
 from consul_docker_host.testbed.machine import COMMAND_SECONDS, Machine
 from consul_docker_host.testbed.speed import scaled
 from tests.support.machines.agent import Agent, NoAnswerError
@@ -82,7 +82,7 @@ class Power:
 
     def wait(self, seconds: float) -> None:
         """Wait until it has ended by itself."""
-        handle: Handle = self._process
+        handle: subprocess.Popen[bytes] = self._process
         handle.wait(timeout=seconds)
 
 

@@ -12,10 +12,10 @@ from docker.types import Mount
 
 from consul_docker_host.core.run import SYSTEM_PATH
 from consul_docker_host.core.workspace import cache_folder
+from consul_docker_host.testbed.bases import docker_recipe
 from consul_docker_host.testbed.distributions import select
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.images import cached_tar, recipe_lock
-from consul_docker_host.testbed.with_docker import docker_recipe
 from tests.support.pipelines.services import SHARED, Services, running_container
 from tests.support.pipelines.systems import USER, proxies
 from tests.support.pipelines.toolchains import go_mount

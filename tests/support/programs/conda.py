@@ -12,7 +12,7 @@ from pathlib import Path
 from consul_docker_host.core import run
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.workspace import built_once, cache_folder
-from consul_docker_host.testbed.consul_binary import RELEASES, architecture, fetch_release
+from consul_docker_host.testbed.consul_binary import RELEASES, UnavailableError, architecture, fetch_release
 from tests.support.needs import need
 
 # The digests are those of the packages for this architecture.
@@ -45,9 +45,12 @@ class Program:
             self._install(f"{self.name}=={self.version}[sha256={self.sha256}]", target)
         elif not self.is_hashicorps:
             self._install(f"{self.name}=={self.version}", target)
-        elif not fetch_release(self.version, target, product=self.name):
-            reason = f"the download of {self.name} {self.version} for {architecture()} failed"
-            raise BuildError(reason, hint=f"make {RELEASES} reachable")
+        else:
+            try:
+                fetch_release(self.version, target, product=self.name)
+            except UnavailableError as error:
+                reason = f"the download of {self.name} {self.version} for {architecture()} failed"
+                raise BuildError(reason, hint=f"make {RELEASES} reachable") from error
         target.chmod(0o755)
         # A program that does not start is not cached. Its output proves no more: Prometheus's build prints no version.
         run.run([str(target), self.version_argument], env={"CHECKPOINT_DISABLE": "1"}, timeout=60)

@@ -8,7 +8,7 @@ import pytest
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.workspace import ROOT
 from consul_docker_host.testbed import tools
-from consul_docker_host.testbed.system_packages import SystemPackage, ensure_packages, read_packages
+from consul_docker_host.testbed.tools import SystemPackage, ensure_packages, read_packages
 from tests.unit.kit import DEFAULTS, fake_program, path_with
 from tools.runner.suites import SUITES, needs_of
 
@@ -19,6 +19,11 @@ FILE = SystemPackage(name="base-files", probe="/etc/os-release", purpose="names 
 @pytest.fixture
 def missing(tmp_path: Path) -> SystemPackage:
     return SystemPackage(name="thing", probe=str(tmp_path / "thing"), purpose="does a thing", suites=("unit",))
+
+
+@pytest.fixture(autouse=True)
+def _as_root(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("os.geteuid", lambda: 0)
 
 
 def test_the_list_names_each_package_once_with_its_purpose() -> None:
@@ -63,23 +68,27 @@ def test_a_suite_takes_its_own_packages_alone(missing: SystemPackage) -> None:
     assert not missing.is_needed(("install",))
 
 
-def test_what_is_there_is_not_installed() -> None:
-    ensure_packages((THERE, FILE), is_root=True, apt=lambda: pytest.fail("nothing to install"))
+def test_what_is_there_is_not_installed(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(tools, "has_apt", lambda: pytest.fail("nothing to install"))
+    ensure_packages((THERE, FILE))
 
 
-def test_an_ordinary_user_is_told_the_one_command(missing: SystemPackage) -> None:
+def test_an_ordinary_user_is_told_the_one_command(missing: SystemPackage, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("os.geteuid", lambda: 1000)
+    monkeypatch.setattr(tools, "has_apt", lambda: True)
     with pytest.raises(BuildError) as caught:
-        ensure_packages((THERE, missing), is_root=False, apt=lambda: True)
+        ensure_packages((THERE, missing))
     assert str(caught.value) == (
         "not installed:\n    thing: does a thing\n  run: sudo apt-get install -y --no-install-recommends thing"
     )
 
 
-def test_another_distribution_is_told_what_is_missing(missing: SystemPackage) -> None:
+def test_another_distribution_is_told_what_is_missing(missing: SystemPackage, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(tools, "has_apt", lambda: False)
     with pytest.raises(
         BuildError, match="neither Debian nor Ubuntu:\n    thing: does a thing\n  install them yourself"
     ):
-        ensure_packages((missing,), is_root=True, apt=lambda: False)
+        ensure_packages((missing,))
 
 
 APT = 'echo "$DEBIAN_FRONTEND $*" >>"{log}"\ncase $1 in install) {install} ;; esac'
@@ -91,7 +100,7 @@ def test_root_installs_what_is_missing_and_nothing_else(
     log = tmp_path / "log"
     fake_program(tmp_path / "bin", "apt-get", APT.format(log=log, install=f"touch {missing.probe}"))
     monkeypatch.setenv("PATH", path_with(tmp_path / "bin"))
-    ensure_packages((THERE, missing), is_root=True)
+    ensure_packages((THERE, missing))
     assert log.read_text().splitlines() == [
         "noninteractive update -qq",
         "noninteractive install -y --no-install-recommends thing",
@@ -105,7 +114,7 @@ def test_a_package_that_does_not_bring_its_program_is_reported(
     fake_program(tmp_path / "bin", "apt-get", APT.format(log="/dev/null", install=":"))
     monkeypatch.setenv("PATH", path_with(tmp_path / "bin"))
     with pytest.raises(BuildError, match="still missing after apt-get install: thing"):
-        ensure_packages((missing,), is_root=True)
+        ensure_packages((missing,))
 
 
 def test_a_failing_apt_is_reported_with_its_words(
@@ -114,7 +123,7 @@ def test_a_failing_apt_is_reported_with_its_words(
     fake_program(tmp_path / "bin", "apt-get", "echo no mirror >&2; exit 100")
     monkeypatch.setenv("PATH", path_with(tmp_path / "bin"))
     with pytest.raises(BuildError, match=r"(?s)apt-get exited with 100: apt-get update -qq.*no mirror"):
-        ensure_packages((missing,), is_root=True)
+        ensure_packages((missing,))
 
 
 @pytest.mark.parametrize(("answer", "name"), [("echo Package: cli", "cli"), ("exit 100", "engine"), (":", "engine")])
@@ -144,12 +153,13 @@ def refusing_apt(tmp_path, monkeypatch, missing):
 def test_a_package_that_apt_refuses_does_not_keep_the_others_out(missing, name, reason):
     refused = SystemPackage(name=name, probe="/nowhere", purpose="y", suites=())
     with pytest.raises(BuildError, match=f"(?s)recommends {name}\n.*{reason}"):
-        ensure_packages((refused, missing), is_root=True)
+        ensure_packages((refused, missing))
     assert missing.is_present()
 
 
 @pytest.mark.usefixtures("refusing_apt")
-def test_the_command_for_a_user_leaves_out_what_apt_lacks(missing):
+def test_the_command_for_a_user_leaves_out_what_apt_lacks(missing, monkeypatch):
     gone = SystemPackage(name="gone", probe="/nowhere", purpose="y", suites=())
+    monkeypatch.setattr("os.geteuid", lambda: 1000)
     with pytest.raises(BuildError, match=r"(?s)gone: y\n.*--no-install-recommends thing$"):
-        ensure_packages((gone, missing), is_root=False)
+        ensure_packages((gone, missing))

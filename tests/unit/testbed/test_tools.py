@@ -7,7 +7,7 @@ import pytest
 from consul_docker_host.core import programs
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.workspace import Workspace
-from consul_docker_host.testbed import system_packages, tools
+from consul_docker_host.testbed import tools
 from tools.runner import suites
 from tools.runner.choices import DEFAULT
 
@@ -17,7 +17,7 @@ def installed(monkeypatch):
     """Give the names of what gets installed on a machine that has nothing."""
     names = []
     monkeypatch.setattr(tools, "is_present", lambda _: False)
-    monkeypatch.setattr(system_packages, "ensure_packages", lambda wanted: names.extend(each.name for each in wanted))
+    monkeypatch.setattr(tools, "ensure_packages", lambda wanted: names.extend(each.name for each in wanted))
     monkeypatch.setattr(programs, "install_fpm", lambda: names.append("fpm"))
     monkeypatch.setattr(tools, "link_consul", lambda: names.append("consul"))
     monkeypatch.setattr(tools, "actionlint_program", lambda: names.append("actionlint"))
