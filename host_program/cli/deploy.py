@@ -21,6 +21,7 @@ from host_program.consul import api
 from host_program.consul.lock import Lock, RefusedError
 from host_program.settings import Host
 from host_program.system.files import read_text
+from host_program.system.http import Address
 from host_program.system.output import Failure, say, shorten
 
 # The agent answers only after every member has answered.
@@ -260,13 +261,13 @@ def change_gossip(agent: Agent) -> Reply:
             from host_program.consul import admin_agent  # noqa: PLC0415 - it would slow down every other action
 
             with admin_agent.running(agent.host) as second:
-                _send_key(agent, at=second.socket)
+                _send_key(agent, at=second.place)
         except Failure as failure:
             raise RefusedError(FORBIDDEN, str(failure)) from None
     return _reply("changed")
 
 
-def _send_key(agent: Agent, *, at: str | None = None) -> None:
+def _send_key(agent: Agent, *, at: Address | None = None) -> None:
     """Install the gossip key on every member (POST), and make all of them send with it (PUT)."""
     content = api.Secret(json.dumps({"Key": agent.key}).encode())
     options: dict[str, Any] = {"token": agent.token, "content": content, "seconds": KEYRING_SECONDS, "at": at}

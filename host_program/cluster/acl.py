@@ -24,6 +24,7 @@ MEMBER_SECRETS = f"{PROGRAM}/join"
 # whereas any policy with `key_prefix ""` would read a key.
 SERVER_SECRETS = f"{PROGRAM}-servers"
 MEMBER_FILES = tuple(f"{name}.token" for name in membership.POLICIES)
+TOKEN_FILES = (*MEMBER_FILES, membership.MANAGEMENT_TOKEN)
 SERVER_FILES = (membership.MANAGEMENT_TOKEN, membership.CA_KEY)
 # The descriptions of a server's management token: ours, and Consul's for the one in its configuration.
 MANAGEMENT = (f"{PROGRAM}: management", "Initial Management Token")
@@ -67,7 +68,7 @@ def _rules(host: Host, name: str) -> str:
 
 def create_tokens(host: Host, files: Mapping[str, str] | None = None) -> None:
     """Create the tokens of these files, by default of this server's, with the rights of its present ones."""
-    secrets = files or _files(host, (*MEMBER_FILES, membership.MANAGEMENT_TOKEN))
+    secrets = files or _files(host, TOKEN_FILES)
     create_management(host, secrets[membership.MANAGEMENT_TOKEN].strip())
     for name in membership.POLICIES:
         _create_token(host, name, secrets[f"{name}.token"].strip(), store.read(host, f"{name}.token").strip())
@@ -83,11 +84,7 @@ def keys_secret(open_token: str) -> str:
 def create_keys_token(host: Host, open_token: str = "") -> None:
     """Create the token of the level "keys" that belongs to a token of "open", by default to this server's."""
     secret = keys_secret(open_token or store.read(host, membership.OPEN_TOKEN))
-    _create_token(host, "keys", secret, _stored_keys_secret(host) or secret)
-
-
-def _stored_keys_secret(host: Host) -> str:
-    return read_text(host.path(membership.path(membership.KEYS_TOKEN))).strip()
+    _create_token(host, "keys", secret, store.read_word(host, membership.KEYS_TOKEN) or secret)
 
 
 def _create_token(host: Host, name: str, secret: str, present_secret: str) -> None:
@@ -108,7 +105,7 @@ def create_management(host: Host, secret: str, *, by: str = "") -> None:
 
 
 def _describe(host: Host, secret: str) -> api.Answer:
-    return api.ask(host, "acl/token/self", token=secret, seconds=manage.SECONDS)
+    return api.Client(host, token=secret).ask("acl/token/self")
 
 
 def own_accessors(host: Host) -> list[str]:
@@ -117,7 +114,7 @@ def own_accessors(host: Host) -> list[str]:
 
 
 def _own_secrets(host: Host) -> list[str]:
-    files = _files(host, (*MEMBER_FILES, membership.MANAGEMENT_TOKEN))
+    files = _files(host, TOKEN_FILES)
     return [*(secret.strip() for secret in files.values()), keys_secret(files[membership.OPEN_TOKEN])]
 
 
@@ -153,15 +150,15 @@ def remove_rights(host: Host, token: Mapping[str, Any]) -> None:
 
 def publish(host: Host, *, for_servers: bool, new: Mapping[str, str] | None = None) -> None:
     """Store the files that a host fetches with its join token; the ``new`` ones take the place of this server's."""
-
-    def files(names: tuple[str, ...]) -> dict[str, str]:
-        return {name: (new or {}).get(name) or store.read(host, name) for name in names}
-
-    for_members = files(MEMBER_FILES)
+    for_members = _files(host, MEMBER_FILES, new)
     create_keys_token(host, for_members[membership.OPEN_TOKEN])
     manage.call(host, "PUT", f"kv/{MEMBER_SECRETS}", for_members)
     if for_servers:
-        store_query(host, SERVER_SECRETS, files(SERVER_FILES))
+        store_query(host, SERVER_SECRETS, _files(host, SERVER_FILES, new))
+
+
+def _files(host: Host, names: tuple[str, ...], new: Mapping[str, str] | None = None) -> dict[str, str]:
+    return {name: (new or {}).get(name) or store.read(host, name) for name in names}
 
 
 def store_query(host: Host, name: str, secrets: object, *, is_first: bool = False) -> None:
@@ -176,10 +173,6 @@ def store_query(host: Host, name: str, secrets: object, *, is_first: bool = Fals
 def find_query(queries: Any, name: str) -> dict[str, Any]:
     """Return a prepared query from the list of all; empty if it is not there."""
     return next((each for each in queries or () if each.get("Name") == name), {})
-
-
-def _files(host: Host, names: tuple[str, ...]) -> dict[str, str]:
-    return {name: store.read(host, name) for name in names}
 
 
 class Rotation(NamedTuple):

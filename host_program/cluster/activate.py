@@ -33,18 +33,13 @@ def start_consul(host: Host) -> None:
     apply(host)
 
 
-def apply_quietly(host: Host, outcome: str) -> None:
+def apply(host: Host, outcome: str = "is a member") -> None:
     """Apply the settings, and print only what fails; ``outcome`` says what has become of the host regardless."""
     done = scripts.ask(host, "apply", seconds=300)
     if not done.is_ok:
         for line in done.err.splitlines():
             report(line)
         raise Failure(f"this host {outcome}, but its settings are not applied; correct that, then: {PROGRAM} apply")
-
-
-def apply(host: Host) -> None:
-    """Apply the settings of a member, and start its timers."""
-    apply_quietly(host, "is a member")
 
 
 def reload_consul(host: Host, *, has_key: bool = False) -> bool:

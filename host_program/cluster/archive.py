@@ -55,6 +55,10 @@ class Backup(NamedTuple):
     snapshot: IO[bytes]
     size: int
 
+    def of_membership(self, name: str) -> str:
+        """Return the text of a file of the membership; empty if the backup lacks it."""
+        return self.files.get(f"{MEMBERSHIP}/{name}", b"").decode()
+
 
 def write(path: str, manifest: Manifest, files: Mapping[str, bytes], data: IO[bytes]) -> None:
     """Write a backup that only root can read. It gets its name when it is verified; a failure leaves no file."""

@@ -70,7 +70,7 @@ def create_cluster(host: Host) -> Host:
         membership.CA_KEY: ca_key,
         membership.CERTIFICATE: pki.server_certificate(host, member.datacenter, ca, ca_key),
         membership.CLIENT_CA: pki.client_ca(host, member_settings.cluster_id(ca)),
-        **{name: f"{uuid.uuid4()}\n" for name in (*acl.MEMBER_FILES, membership.MANAGEMENT_TOKEN)},
+        **{name: f"{uuid.uuid4()}\n" for name in acl.TOKEN_FILES},
     }
     files[membership.KEYS_TOKEN] = f"{acl.keys_secret(files[membership.OPEN_TOKEN])}\n"
     activate.discard_node_id(host)

@@ -13,11 +13,10 @@ from collections.abc import Iterator
 from functools import partial
 from typing import Any, NamedTuple
 
-from host_program.cluster import acl
+from host_program.cluster import acl, preconditions
 from host_program.cluster.join_token import JoinToken, shown_time
 from host_program.consul import admin_agent, advertise, api
 from host_program.consul.api import ALIVE
-from host_program.consul.config import effective
 from host_program.consul.rendering import render
 from host_program.settings import SET, Host, membership
 from host_program.system import certificates
@@ -58,17 +57,16 @@ def fetched(host: Host, token: JoinToken) -> Iterator[dict[str, str]]:
         directory = f"{parent}/join-{os.urandom(4).hex()}"
         os.mkdir(directory)
         write_private(f"{directory}/ca.pem", token.ca.encode(), group=-1, mode=0o600)
-        with admin_agent.started(host, directory, _configuration(token, directory, servers, source)) as process:
-            at = f"{directory}/http.sock"
-            _wait(host, token, directory, process)
+        with admin_agent.started(host, directory, _configuration(token, directory, servers, source)) as agent:
+            _wait(host, token, agent)
             _require_clock(f"{directory}/https.sock", began)
             if not host.member:
-                _require_name(host, api.require(api.ask(host, "agent/members", token=token.secret, at=at)).value or [])
-            files = read_files(host, token, at)
-            process.terminate()
+                _require_name(host, api.ask(host, "agent/members", token=token.secret, at=agent.socket))
+            files = read_files(host, token, agent.socket)
+            agent.terminate()
             yield files
             # A second signal would end it before it has left.
-            wait_until(lambda: process.poll() is not None, 10)
+            wait_until(lambda: agent.poll() is not None, 10)
 
 
 def _reachable(host: Host, token: JoinToken) -> tuple[list[str], str]:
@@ -108,16 +106,16 @@ def _configuration(token: JoinToken, directory: str, servers: list[str], source:
     }
 
 
-def _wait(host: Host, token: JoinToken, directory: str, process: Any) -> None:
+def _wait(host: Host, token: JoinToken, agent: admin_agent.TemporaryAgent) -> None:
     """Wait until the agent reaches the servers; raise Failure with the reason. It has no API before its certificate."""
-    at, log = f"{directory}/http.sock", f"{directory}/log"
+    at, log = agent.socket, agent.log
 
     def is_connected() -> bool:
         return os.path.exists(at) and api.ask(host, "acl/token/self", token=token.secret, at=at).is_ok
 
     def is_refused() -> bool:
         text = read_text(log)
-        return NO_SUCH_TOKEN in text or ROTATED.search(text) is not None or process.poll() is not None
+        return NO_SUCH_TOKEN in text or ROTATED.search(text) is not None or agent.poll() is not None
 
     wait_until(lambda: is_connected() or is_refused(), SECONDS)
     if is_connected():
@@ -149,13 +147,12 @@ def _require_clock(path: str, began: float) -> None:
         raise Failure(f"{clocks}; {SET_CLOCK}")
 
 
-def _require_name(host: Host, members: list[Any]) -> None:
-    name = host.values["NODE_NAME"] or effective.read(host).get("node_name") or socket.gethostname()
-    for each in members:
+def _require_name(host: Host, members: api.Answer) -> None:
+    name = preconditions.node_name(host)
+    for each in api.require(members).entries:
         if each["Name"].lower() == name.lower() and each["Status"] == ALIVE:
-            raise Failure(
-                f"the member at {each['Addr']} has this host's name, {name}; choose one: {SET} NODE_NAME=NAME"
-            )
+            remedy = f"choose one: {SET} NODE_NAME=NAME"
+            raise Failure(f"the member at {each['Addr']} has this host's name, {name}; {remedy}")
 
 
 def read_files(host: Host, token: JoinToken, at: str | None = None) -> dict[str, str]:
@@ -192,15 +189,15 @@ class Probe(NamedTuple):
 
 def _probe_all(token: JoinToken, servers: list[str]) -> list[Probe]:
     """Find out which servers answer with a certificate of the token's CA, before any secret is sent to them."""
-    end = time.monotonic() + EARLY_SECONDS
-    while True:
+    probes: list[Probe] = []
+
+    def is_decided() -> bool:
         futures = [start_thread(partial(_probe, token, server)) for server in servers]
-        probes = [future.result() for future in futures]
-        if all(each.code != TOO_EARLY for each in probes) or any(each.source for each in probes):
-            return probes
-        if time.monotonic() >= end:
-            return probes
-        time.sleep(1)
+        probes[:] = (future.result() for future in futures)
+        return any(each.source for each in probes) or all(each.code != TOO_EARLY for each in probes)
+
+    wait_until(is_decided, EARLY_SECONDS, 1)
+    return probes
 
 
 def _explain_probes(token: JoinToken, probes: list[Probe]) -> Failure:

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-import calendar
-import time
+import re
+from datetime import datetime
 from typing import Any, NamedTuple
 
 from host_program.cluster import acl, manage, peers, store
@@ -83,5 +83,4 @@ def _seconds(text: str | None) -> int:
     """Return a time of RFC 3339 in seconds since the epoch; 0 if there is none."""
     if not text:
         return 0
-    offset = 0 if text.endswith("Z") else int(f"{text[-6]}1") * (int(text[-5:-3]) * 3600 + int(text[-2:]) * 60)
-    return calendar.timegm(time.strptime(text[:19], "%Y-%m-%dT%H:%M:%S")) - offset
+    return int(datetime.strptime(re.sub(r"\.\d+", "", text), "%Y-%m-%dT%H:%M:%S%z").timestamp())

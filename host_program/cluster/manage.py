@@ -5,7 +5,6 @@ from __future__ import annotations
 from typing import Any
 
 from host_program.consul import api
-from host_program.consul.api import SECONDS as SECONDS  # noqa: PLC0414 - exported
 from host_program.consul.api import Client
 from host_program.consul.secret_files import MANAGEMENT
 from host_program.settings import Host
@@ -21,6 +20,8 @@ def ask(host: Host, path: str) -> api.Answer:
     return Client(host, token=token(host)).ask(path)
 
 
-def call(host: Host, method: str, path: str, document: object = None, *, by: str = "", seconds: float = SECONDS) -> Any:
+def call(
+    host: Host, method: str, path: str, document: object = None, *, by: str = "", seconds: float = api.CLIENT_SECONDS
+) -> Any:
     """Send a document, and return the answer's JSON; ``by`` is another token than this server's."""
     return Client(host, token=by or token(host), seconds=seconds).call(method, path, document)

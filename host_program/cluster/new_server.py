@@ -6,14 +6,12 @@ A new host may already run applications of its package, and a backup has none of
 from __future__ import annotations
 
 import os
-import socket
 
 from host_program import settings
 from host_program.applications import plan, project, selection, serving
 from host_program.applications.project import KEY, Application
-from host_program.cluster import archive, store
+from host_program.cluster import archive, preconditions, store
 from host_program.cluster.archive import Backup
-from host_program.consul.config import effective
 from host_program.containers.registrar import UnansweredError
 from host_program.settings import FILE, SET, Host, membership
 from host_program.settings.parser import decode
@@ -67,8 +65,8 @@ def _as_value(names: list[str]) -> str:
 
 def _was_member(host: Host, backup: Backup) -> bool:
     """Return whether this host has left the backup's cluster, so that it runs what it ran as a member."""
-    name = host.values["NODE_NAME"] or effective.read(host).get("node_name") or socket.gethostname()
-    saved = read_public_key(backup.files.get(f"{archive.MEMBERSHIP}/{membership.CA}", b"").decode(errors="replace"))
+    name = preconditions.node_name(host)
+    saved = read_public_key(backup.of_membership(membership.CA))
     authorities = (read_text(host.path(f"{left}/cluster/{membership.CA}")) for left in matching(host, LEFT))
     return name in {*backup.manifest.servers, *backup.manifest.clients} and saved in map(read_public_key, authorities)
 

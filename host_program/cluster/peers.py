@@ -11,8 +11,8 @@ from host_program.settings import Host, membership
 
 def addresses(host: Host) -> list[str]:
     """Return the addresses of the servers, without ports; empty unless the cluster has a leader."""
-    peers = api.ask(host, "status/peers").value if api.ask(host, "status/leader").text() else None
-    return sorted(each.rpartition(":")[0].strip("[]") for each in peers) if isinstance(peers, list) else []
+    peers = api.ask(host, "status/peers").entries if api.ask(host, "status/leader").text() else []
+    return sorted(each.rpartition(":")[0].strip("[]") for each in peers)
 
 
 def as_text(servers: Iterable[str]) -> str:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 
 from host_program import state
@@ -103,9 +104,9 @@ def require_server(host: Host) -> None:
         raise Failure(f"the cluster is not complete yet; run again: {PROGRAM} init")
 
 
-def data_directory(host: Host, config: Effective) -> str:
-    """Return the directory of Consul's data, without the host's prefix."""
-    return data.directory(host, config)
+def node_name(host: Host) -> str:
+    """Return the name with which this host's agent joins."""
+    return str(host.values["NODE_NAME"] or effective.read(host).get("node_name") or os.uname().nodename)
 
 
 def other_data(host: Host, config: Effective) -> str:

@@ -6,7 +6,6 @@ https://developer.hashicorp.com/consul/tutorials/operate-consul/recovery-outage
 from __future__ import annotations
 
 import json
-import os
 import shutil
 from collections.abc import Callable
 from urllib.parse import quote
@@ -16,6 +15,7 @@ from host_program.consul import quorum
 from host_program.consul.api import Client
 from host_program.consul.config import effective
 from host_program.consul.outage import servers
+from host_program.consul.stored import data
 from host_program.settings import Host
 from host_program.system.files import write_private
 from host_program.system.output import PROGRAM, Failure, say, shorten
@@ -31,9 +31,9 @@ def recover(host: Host, confirm: Callable[[str], None]) -> None:
     agent = snapshot.own_api(host)
     itself = snapshot.describe(agent)
     own = quorum.raft_address(itself.pick("Member"))
-    directory = preconditions.data_directory(host, effective.read(host))
+    directory = data.directory(host, effective.read(host))
     lost = _lost_servers(agent, own)
-    if not os.path.isdir(host.path(f"{directory}/raft")):
+    if not data.was_server(host, directory):
         raise Failure(f"{directory}/raft does not exist, and nothing is changed; use {PROGRAM} restore")
     confirm(
         f"This server becomes the only one. The others ({', '.join(lost) or 'none'}) must be lost for good, and"
@@ -41,7 +41,7 @@ def recover(host: Host, confirm: Callable[[str], None]) -> None:
         f" have a leader: find that out first, with {PROGRAM} check on each of them."
     )
     # After its restart the agent no longer knows them, and the clients would try to reach them for days.
-    for member in agent.read("agent/members").value or ():
+    for member in agent.read("agent/members").entries:
         if quorum.raft_address(member) in lost:
             agent.send("PUT", f"agent/force-leave/{quote(member['Name'], safe='')}")
     activate.control_consul(host, "stop")

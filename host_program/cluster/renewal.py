@@ -14,7 +14,6 @@ from host_program.consul.config import effective
 from host_program.consul.rendering import member
 from host_program.consul.stored import data
 from host_program.settings import UNSET, Host, membership
-from host_program.system.files import read_text
 from host_program.system.output import PROGRAM, Failure, say, shorten
 from host_program.system.process import wait_until
 
@@ -28,7 +27,7 @@ def follow(host: Host, token: JoinToken | None) -> None:
         if known.text("Description") == acl.RETIRED:
             raise Failure(token.before_rotation)
         key = {membership.GOSSIP_KEY: f"{token.gossip_key}\n"}
-        if token.gossip_key != _own(host, membership.GOSSIP_KEY):
+        if token.gossip_key != store.read_word(host, membership.GOSSIP_KEY):
             if known.is_ok and _sends_with(host, token.gossip_key):
                 _store(host, {**fetch.read_files(host, token), **key})
             else:
@@ -42,15 +41,11 @@ def follow(host: Host, token: JoinToken | None) -> None:
 
 def take(host: Host, files: Mapping[str, str]) -> None:
     """Use these files of the membership from now on."""
-    if files[membership.GOSSIP_KEY].strip() != _own(host, membership.GOSSIP_KEY):
+    if files[membership.GOSSIP_KEY].strip() != store.read_word(host, membership.GOSSIP_KEY):
         # A server of an earlier release may have begun the rotation, which then lacks this token.
         acl.create_keys_token(host, files[membership.OPEN_TOKEN])
         _store(host, {**files, membership.KEYS_TOKEN: f"{acl.keys_secret(files[membership.OPEN_TOKEN])}\n"})
     _activate(host)
-
-
-def _own(host: Host, name: str) -> str:
-    return read_text(host.path(membership.path(name))).strip()
 
 
 def _sends_with(host: Host, key: str) -> bool:
@@ -58,7 +53,7 @@ def _sends_with(host: Host, key: str) -> bool:
 
 
 def _former(host: Host) -> dict[str, str]:
-    names: dict[str, str] = json.loads(_own(host, membership.FORMER_TOKENS) or "{}")
+    names: dict[str, str] = json.loads(store.read_word(host, membership.FORMER_TOKENS) or "{}")
     return names
 
 
@@ -66,7 +61,9 @@ def _store(host: Host, files: Mapping[str, str]) -> None:
     if host.values["GOSSIP_KEY_FILE"] != membership.path(membership.GOSSIP_KEY):
         place = host.source("GOSSIP_KEY_FILE")
         raise Failure(f"{place}: GOSSIP_KEY_FILE overrides the cluster's key; remove it: {UNSET} GOSSIP_KEY_FILE")
-    former = {_own(host, name): name for name in files if name.endswith(".token") and _own(host, name)}
+    former = {
+        store.read_word(host, name): name for name in files if name.endswith(".token") and store.read_word(host, name)
+    }
     store.replace(host, membership.FORMER_TOKENS, json.dumps({**former, **_former(host)}))
     # The key is last, because it shows whether all files are new.
     for name in sorted(files, key=lambda name: name == membership.GOSSIP_KEY):
@@ -78,9 +75,9 @@ def _activate(host: Host) -> None:
     marker = host.path(membership.path(membership.FORMER_TOKENS))
     if os.path.exists(marker):
         place = data.directory(host, effective.read(host))
-        replacements = {secret: _own(host, name) for secret, name in _former(host).items()}
+        replacements = {secret: store.read_word(host, name) for secret, name in _former(host).items()}
         data.replace_tokens(host, place, replacements)
-        activate.reload_consul(host, has_key=_sends_with(host, _own(host, membership.GOSSIP_KEY)))
+        activate.reload_consul(host, has_key=_sends_with(host, store.read_word(host, membership.GOSSIP_KEY)))
         activate.apply(host)
         _wait_for(lambda: _in_use(host) == member.CHANGING)
         # Until that reload, programs have registered with the former default token.
@@ -92,7 +89,7 @@ def _activate(host: Host) -> None:
         os.unlink(marker)
     if _in_use(host) == member.CHANGING:
         activate.reload_consul(host)
-        new = member.secrets_id(_own(host, "agent.token"))
+        new = member.secrets_id(store.read_word(host, "agent.token"))
         _wait_for(lambda: _in_use(host) == new and _announce(host, new))
         say("This host has the cluster's new gossip key and tokens.")
 

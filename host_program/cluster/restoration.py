@@ -73,7 +73,7 @@ def _require_same(host: Host, backup: Backup) -> None:
     saved = backup.manifest
     # The manifest's ID is that of the CA's certificate, which changes when the CA is extended.
     own_ca = store.read(host, membership.CA) if host.member else ""
-    has_same_ca = read_public_key(own_ca) == read_public_key(_saved(backup, membership.CA))
+    has_same_ca = read_public_key(own_ca) == read_public_key(backup.of_membership(membership.CA))
     if not has_same_ca or effective.read(host).get("datacenter") != saved.datacenter:
         raise Failure(
             f"{backup.path} is of another cluster than this host's, and {UNCHANGED}; {saved.node} in"
@@ -100,7 +100,7 @@ def _require_gone(host: Host, backup: Backup) -> None:
 
 def _install_membership(host: Host, backup: Backup) -> Host:
     member = Member("server", _value(host, backup, "DATACENTER", backup.manifest.datacenter))
-    files = {name: backup.files.get(f"{archive.MEMBERSHIP}/{name}", b"").decode() for name in backups.SHARED_FILES}
+    files = {name: backup.of_membership(name) for name in backups.SHARED_FILES}
     if missing := [name for name, text in files.items() if not text]:
         raise Failure(f"{backup.path} lacks {archive.MEMBERSHIP}/{missing[0]}; {UNCHANGED}")
     preconditions.require_free(host, member)
@@ -182,9 +182,8 @@ def _create_token(host: Host) -> None:
 
     if not host.member and not is_accepted():
         with snapshot.unblocked(host, "acl/bootstrap") as agent:
-            first = agent._replace(token="").call("PUT", "acl/bootstrap", {releases.BOOTSTRAP_SECRET: own.token})[
-                "SecretID"
-            ]
+            request = {releases.BOOTSTRAP_SECRET: own.token}
+            first = agent._replace(token="").call("PUT", "acl/bootstrap", request)["SecretID"]
             # An older Consul ignores that field. The snapshot replaces both tokens.
             if first != own.token:
                 wanted = {"SecretID": own.token, "Policies": [{"Name": "global-management"}]}
@@ -211,27 +210,23 @@ def _load(host: Host, backup: Backup) -> None:
                 agent.call("PUT", "catalog/deregister", {"Node": node["Node"]})
 
 
-def _saved(backup: Backup, name: str) -> str:
-    return backup.files.get(f"{archive.MEMBERSHIP}/{name}", b"").decode().strip()
-
-
 def _manages(host: Host, token: str) -> bool:
     return bool(token and api.ask(host, "acl/token/self", token=token).pick("Policies"))
 
 
 def _is_half_restored(host: Host, backup: Backup) -> bool:
     """Return whether the cluster accepts the backup's management token although this server has another one."""
-    saved = _saved(backup, membership.MANAGEMENT_TOKEN)
+    saved = backup.of_membership(membership.MANAGEMENT_TOKEN).strip()
     return saved != manage.token(host) and _manages(host, saved) and not _manages(host, manage.token(host))
 
 
 def _keep_secrets(host: Host, backup: Backup) -> None:
     """Let the members' present secrets work with the restored data, and no others: it may be from before a rotation."""
-    saved = _saved(backup, membership.MANAGEMENT_TOKEN)
+    saved = backup.of_membership(membership.MANAGEMENT_TOKEN).strip()
     wait_until(lambda: _manages(host, saved), LEADER_SECONDS)
     acl.create_management(host, manage.token(host), by=saved)
     acl.create_tokens(host)
-    if _saved(backup, membership.GOSSIP_KEY) != store.read(host, membership.GOSSIP_KEY).strip():
+    if backup.of_membership(membership.GOSSIP_KEY).strip() != store.read(host, membership.GOSSIP_KEY).strip():
         invitations.retire(host)
         say("The backup has an earlier gossip key and earlier tokens. The present ones stay in use.")
     acl.retire_others(host)
@@ -242,7 +237,7 @@ def _report(host: Host, backup: Backup) -> None:
     agent = snapshot.own_api(host)
 
     def missing() -> list[str]:
-        alive = {each["Name"] for each in agent.read("agent/members").value or () if each["Status"] == ALIVE}
+        alive = {each["Name"] for each in agent.read("agent/members").entries if each["Status"] == ALIVE}
         return sorted(backup.manifest.clients.keys() - alive)
 
     wait_until(lambda: not missing(), CLIENT_SECONDS)

@@ -15,9 +15,10 @@ from contextlib import contextmanager
 from host_program import settings, state
 from host_program.cluster import activate, preconditions, snapshot, store
 from host_program.consul import admin_agent, api
-from host_program.consul.admin import command, leave
+from host_program.consul.admin import command
 from host_program.consul.config import effective
 from host_program.consul.restarting import restart
+from host_program.consul.stored import data
 from host_program.settings import FILE, Host, membership
 from host_program.system.files import write_private
 from host_program.system.output import PROGRAM, Failure, say, warn
@@ -45,12 +46,12 @@ def forgetting_member(host: Host, name: str) -> Iterator[None]:
         return
     with admin_agent.own_directory(host) as directory:
         # Only the running agent knows the servers.
-        document = admin_agent.configuration(host, effective.read(host), directory, admin_agent.server_addresses(host))
+        document = admin_agent.configuration(host, directory, admin_agent.server_addresses(host))
         yield
         activate.control_consul(host, "stop")
         try:
-            with admin_agent.started(host, directory, {**document, "node_name": name}) as process:
-                admin_agent.wait_for_cluster(host, f"{directory}/http.sock", process, f"{directory}/log")
+            with admin_agent.started(host, directory, {**document, "node_name": name}) as agent:
+                agent.wait_for_cluster(host)
                 time.sleep(SPREAD_SECONDS)
         except Failure as failure:
             warn(str(failure))
@@ -80,8 +81,8 @@ def retire(host: Host, confirm: Callable[[str], None]) -> None:
         _apply(host)
         say("This host is in no cluster.")
         return
-    directory = preconditions.data_directory(host, config)
-    _leave(host, confirm, has_raft=os.path.isdir(host.path(f"{directory}/raft")))
+    directory = data.directory(host, config)
+    _leave(host, confirm, has_raft=data.was_server(host, directory))
     activate.control_consul(host, "stop")
     for unit in UNITS:
         run("systemctl", "stop", unit, seconds=30)
@@ -92,10 +93,10 @@ def retire(host: Host, confirm: Callable[[str], None]) -> None:
     if changes := idle_keys(host):
         store.set_keys(host, changes)
         say(f"Reset in {FILE}: {' '.join(changes)}")
-    data = [f"{directory}/{name}" for name in DATA if os.path.lexists(host.path(f"{directory}/{name}"))]
-    if directory and data:
+    files = [f"{directory}/{name}" for name in DATA if os.path.lexists(host.path(f"{directory}/{name}"))]
+    if directory and files:
         # It stays on its file system, so that no space is needed.
-        say(f"Consul's data is moved to {_move(host, data, store.new_directory(host, f'{directory}/left'))}.")
+        say(f"Consul's data is moved to {_move(host, files, store.new_directory(host, f'{directory}/left'))}.")
     say(f"The former settings{' and the secrets' if secrets else ''} are in {_move(host, secrets, aside)}.")
     _apply(settings.load_host(host.root))
     say("This host is in no cluster, and can init or join again.")
@@ -118,7 +119,7 @@ def _leave(host: Host, confirm: Callable[[str], None], *, has_raft: bool) -> Non
         # Where no API answers, the stop makes a client leave.
         if itself.is_ok and snapshot.has_leader(host):
             with forgetting_member(host, name):
-                leave.leave(agent, ["leave"], None)
+                command.leave(agent, ["leave"], None)
         else:
             warn_of_listing(host, name)
     elif not snapshot.has_leader(host):
@@ -144,5 +145,5 @@ def _move(host: Host, paths: list[str], target: str) -> str:
 
 
 def _apply(host: Host) -> None:
-    activate.apply_quietly(host, "has left")
+    activate.apply(host, "has left")
     restart.wait_until_ready(host, 60)

@@ -111,7 +111,7 @@ def finish(host: Host, *, is_forced: bool) -> None:
 
 
 def _new_files(host: Host) -> dict[str, str]:
-    tokens = {name: f"{uuid.uuid4()}\n" for name in (*acl.MEMBER_FILES, membership.MANAGEMENT_TOKEN)}
+    tokens = {name: f"{uuid.uuid4()}\n" for name in acl.TOKEN_FILES}
     return {**tokens, membership.GOSSIP_KEY: pki.gossip_key(host)}
 
 

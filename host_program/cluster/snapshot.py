@@ -60,7 +60,7 @@ def unblocked(host: Host, path: str) -> Iterator[Client]:
     own = own_api(host)
     if f"/v1/{path}".startswith(tuple(access.blocked_by(own.read("agent/self"), effective.read(host)))):
         with admin_agent.running(host) as agent:
-            yield own._replace(place=agent.socket)
+            yield own._replace(place=agent.place)
     else:
         yield own
 

@@ -15,7 +15,7 @@ from host_program.settings import FILE, Host, load_host, membership
 from host_program.settings.edit import edit
 from host_program.settings.membership import DIRECTORY
 from host_program.system.chroot import is_chroot
-from host_program.system.files import locked, read_bytes, replace_file, sync, write_private
+from host_program.system.files import locked, read_bytes, read_text, replace_file, sync, write_private
 from host_program.system.output import Failure, warn
 
 STAGED = f"{DIRECTORY}.new"
@@ -78,6 +78,11 @@ def read(host: Host, name: str) -> str:
     if not content:
         raise Failure(f"{membership.path(name)} is missing or empty; copy it from another server, or from a backup")
     return content.decode(errors="replace")
+
+
+def read_word(host: Host, name: str) -> str:
+    """Return the same without spaces around it; empty if the file is missing."""
+    return read_text(host.path(membership.path(name))).strip()
 
 
 def replace(host: Host, name: str, text: str) -> bool:

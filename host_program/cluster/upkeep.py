@@ -82,7 +82,7 @@ def refresh_keys_token(host: Host) -> bool:
     wanted = acl.keys_secret(store.read(host, membership.OPEN_TOKEN))
     if host.member and host.member.is_server:
         _maintain_keys_token(host, wanted)
-    if read_text(host.path(membership.path(membership.KEYS_TOKEN))).strip() == wanted:
+    if store.read_word(host, membership.KEYS_TOKEN) == wanted:
         return False
     if not api.ask(host, "acl/token/self", token=wanted).is_ok:
         return False

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import contextlib
+import grp
 import os
+import pwd
 from typing import NamedTuple
 
 from host_program.settings import Host
@@ -33,8 +35,6 @@ def of_unit(unit: unit_files.UnitFile | None) -> Account | None:
 
 def reading_group(unit: unit_files.UnitFile | None) -> int:
     """Return the group that reads the rendering: that of the unit's user, or the usual one; -1 if there is none."""
-    import grp  # noqa: PLC0415 - few commands need it
-
     user = of_unit(unit)
     with contextlib.suppress(KeyError):
         return user.group if user else grp.getgrnam(CONSUL).gr_gid
@@ -43,9 +43,6 @@ def reading_group(unit: unit_files.UnitFile | None) -> int:
 
 def find(user: str, group: str = "") -> Account | None:
     """Return the numbers of a user and of a group, which is the user's own one unless it is given."""
-    import grp  # noqa: PLC0415 - few commands need these
-    import pwd  # noqa: PLC0415
-
     with contextlib.suppress(KeyError):
         entry = pwd.getpwuid(int(user)) if user.isdigit() else pwd.getpwnam(user)
         if not group:
@@ -61,8 +58,6 @@ def trusted(host: Host) -> frozenset[int]:
 
 def trusted_with(unit: unit_files.UnitFile | None) -> frozenset[int]:
     """Return the same for a unit that is loaded already."""
-    import pwd  # noqa: PLC0415 - only a host with tokens needs it
-
     users = {0, os.geteuid()}
     for name in (CONSUL, unit.last("User") if unit else ""):
         with contextlib.suppress(KeyError):
@@ -72,8 +67,6 @@ def trusted_with(unit: unit_files.UnitFile | None) -> frozenset[int]:
 
 def stranger(host: Host) -> str:
     """Return the user of a program at our address who is neither root nor Consul's; empty if there is none."""
-    import pwd  # noqa: PLC0415
-
     user = sockets.owner((host.built_in.address, host.built_in.http_port), host.root)
     if user is None or user in trusted(host):
         return ""

@@ -7,14 +7,14 @@ socket in a directory that only root can enter. It has no checks, services or DN
 
 from __future__ import annotations
 
+import fcntl
 import json
 import os
 import shutil
 import socket
-import time
-from collections.abc import Iterator, Mapping
-from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
-from typing import Any
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import ExitStack, contextmanager, suppress
+from typing import Any, NamedTuple
 
 from host_program import state
 from host_program.consul import account, api, discovery, disposable, quorum, releases, version
@@ -29,7 +29,7 @@ from host_program.system import docker, sockets
 from host_program.system.files import read_text, write_private
 from host_program.system.http import Address, with_port
 from host_program.system.output import FOREIGN_LIMIT, Failure, shorten
-from host_program.system.process import background, have, pass_cleaned, pass_through
+from host_program.system.process import background, have, pass_cleaned, pass_through, wait_until
 from host_program.system.sockets import is_local
 
 START_SECONDS = 30.0
@@ -73,42 +73,32 @@ def program(host: Host) -> tuple[str, ...]:
     return ("docker", "exec", *PASSED, docker.AGENT_CONTAINER, "consul")
 
 
-class RootAgent:
+class RootAgent(NamedTuple):
     """An agent: where it answers, and how Consul's command is run against it."""
 
-    def __init__(
-        self, socket_path: str, command: tuple[str, ...], environment: dict[str, str], place: Address | None = None
-    ) -> None:
-        self.socket = socket_path
-        self.place = place or socket_path
-        self.command = command
-        self.environment = environment
+    place: Address
+    command: tuple[str, ...]
+    environment: Mapping[str, str]
 
     def run(self, *arguments: str) -> int:
         """Run a command of Consul with this program's input and output, and return its exit code."""
-        return run_consul(self.command, *arguments, environment=self.environment)
-
-
-def run_consul(command: tuple[str, ...], *arguments: str, environment: Mapping[str, str]) -> int:
-    """Run a command of Consul; the names of members and services come from other people."""
-    run = pass_cleaned if arguments[0] in NAMING else pass_through
-    return run(*command, *arguments, environment=environment)
+        # The names of members and services come from other people.
+        run = pass_cleaned if arguments[0] in NAMING else pass_through
+        return run(*self.command, *arguments, environment=self.environment)
 
 
 @contextmanager
-def running(host: Host, *, join: list[str] | None = None) -> Iterator[RootAgent]:
+def running(host: Host, *, join: Sequence[str] = ()) -> Iterator[RootAgent]:
     """Run the second agent, joined to the cluster by this host's agent or other members, until the block ends."""
-    with own_directory(host) as directory:
-        socket_path = f"{directory}/http.sock"
+    with own_directory(host) as directory, started(host, directory, configuration(host, directory, join)) as agent:
+        agent.wait_for_cluster(host)
         variables = {name: value for name, value in os.environ.items() if name not in API_VARIABLES}
-        variables["CONSUL_HTTP_ADDR"] = f"unix://{socket_path}"
-        with started(host, directory, configuration(host, effective.read(host), directory, join or [])) as process:
-            wait_for_cluster(host, socket_path, process, f"{directory}/log")
-            yield RootAgent(socket_path, commands(host, directory)[1], variables)
+        variables["CONSUL_HTTP_ADDR"] = f"unix://{agent.socket}"
+        yield RootAgent(agent.socket, commands(host, directory)[1], variables)
 
 
 class TemporaryAgent(ExitStack):
-    """An agent with the settings of ``isolated`` that runs until the block ends; its log is DIRECTORY/log.
+    """An agent with the settings of ``isolated`` that runs until the block ends; ``socket`` is its API.
 
     Any socket may take its port before the agent binds it, and may be gone again when the agent has failed. So whenever
     it ends before its API has opened, ``poll`` starts it again with another port.
@@ -119,24 +109,24 @@ class TemporaryAgent(ExitStack):
     ) -> None:
         super().__init__()
         self._command, self._directory, self._document, self._environment = command, directory, document, environment
+        self.socket, self.log = f"{directory}/http.sock", f"{directory}/log"
         self._attempts, self._is_starting = 0, True
         self._start()
 
     def _start(self) -> None:
         self._attempts += 1
-        path, log = f"{self._directory}/agent.json", f"{self._directory}/log"
-        write_private(path, json.dumps(self._document).encode(), group=-1, mode=0o600)
-        self._process = self.enter_context(background(*self._command, log=log, environment=self._environment))
+        write_private(f"{self._directory}/agent.json", json.dumps(self._document).encode(), group=-1, mode=0o600)
+        self._process = self.enter_context(background(*self._command, log=self.log, environment=self._environment))
 
     def poll(self) -> int | None:
         """Return the exit code, or None while it runs; raise Failure with Consul's reason if it does not start."""
-        if os.path.exists(f"{self._directory}/http.sock"):
+        if os.path.exists(self.socket):
             self._is_starting = False
         code: int | None = self._process.poll()
         if code is None or not self._is_starting:
             return code
         if self._attempts == START_ATTEMPTS:
-            lines = read_text(f"{self._directory}/log").strip().splitlines() or ["it is silent"]
+            lines = read_text(self.log).strip().splitlines() or ["it is silent"]
             # Consul names the cause at the end of a long line.
             cause = shorten(([line for line in lines if "rror" in line] or lines)[-1][-FOREIGN_LIMIT:])
             raise Failure(f"a temporary Consul agent did not start on this host, with {START_ATTEMPTS} ports: {cause}")
@@ -150,13 +140,26 @@ class TemporaryAgent(ExitStack):
         self._is_starting = False
         self._process.terminate()
 
-    def __getattr__(self, name: str) -> Any:
-        """Give everything else of the agent's process, such as ``pid`` and ``wait``."""
-        return getattr(self._process, name)
+    def wait_for_cluster(self, host: Host) -> None:
+        """Wait until the agent reaches the cluster's servers; raise Failure with Consul's own reason."""
+
+        def has_servers() -> bool:
+            # A cluster without a leader still accepts some commands, so its servers are enough.
+            return (
+                os.path.exists(self.socket) and api.fetch(host, "status/peers", token="", at=self.socket)[0] == api.OK
+            )
+
+        if wait_until(lambda: self.poll() is not None or has_servers(), START_SECONDS, PAUSE) and self.poll() is None:
+            return
+        complaints = [line for line in read_text(self.log).splitlines() if "[ERROR]" in line or line.startswith("==> ")]
+        reason = shorten(complaints[-1].partition("[ERROR]")[2] or complaints[-1]) if complaints else "it is silent"
+        if any("encrypt" in key for key in effective.read(host).config.values):
+            reason += f"; if the cluster has another gossip key, set it in GOSSIP_KEY_FILE in {FILE}, then apply"
+        raise Failure(f"the agent for this command did not reach the cluster: {reason}")
 
 
-def started(host: Host, directory: str, document: Mapping[str, Any]) -> AbstractContextManager[Any]:
-    """Run an agent with this configuration until the block ends, and give its process; its log is DIRECTORY/log."""
+def started(host: Host, directory: str, document: Mapping[str, Any]) -> TemporaryAgent:
+    """Run an agent with this configuration until the block ends."""
     without_tokens = {name: value for name, value in os.environ.items() if not name.startswith("CONSUL_")}
     return TemporaryAgent(commands(host, directory)[0], directory, document, without_tokens)
 
@@ -167,8 +170,6 @@ def own_directory(host: Host) -> Iterator[str]:
 
     The agent's name has its number. A name for each command would fill the list of members with those that left.
     """
-    import fcntl  # noqa: PLC0415
-
     os.makedirs(host.path(state.RUN), exist_ok=True)
     for number in range(1, MOST + 1):
         directory = host.path(f"{state.ADMIN_AGENT}-{number}")
@@ -201,14 +202,16 @@ def commands(host: Host, directory: str) -> tuple[tuple[str, ...], tuple[str, ..
     return start, ("docker", "exec", *PASSED, name, "consul")
 
 
-def configuration(host: Host, effective_config: Effective, directory: str, join: list[str]) -> dict[str, Any]:
+def configuration(host: Host, directory: str, join: Sequence[str] = ()) -> dict[str, Any]:
     """Return the second agent's configuration."""
+    effective_config = effective.read(host)
     document: dict[str, Any] = {}
     for key, value in effective_config.config.values.items():
         if any(key == each or key.startswith(f"{each}.") for each in SHARED):
             put(document, key, value.value)
-    if key := gossip_key(host, effective_config):
-        document["encrypt"] = key
+    # The first key of the keyring overrides the configured one.
+    if keys := data.read_keyring(host, effective_config):
+        document["encrypt"] = keys[0]
     address, first = gossip_addresses(host, effective_config)
     document.update(isolated(directory, free_port(address)))
     if releases.has(version.observe(host), releases.GRPC_TLS):
@@ -217,7 +220,7 @@ def configuration(host: Host, effective_config: Effective, directory: str, join:
         TEMPORARY,
         node_name=f"{os.uname().nodename.partition('.')[0][:40]}-{os.path.basename(directory)}",
         server=False,
-        retry_join=join or [first],
+        retry_join=list(join) or [first],
         retry_max=5,
     )
     if effective_config.get("auto_encrypt.tls") is True:
@@ -234,8 +237,7 @@ def configuration(host: Host, effective_config: Effective, directory: str, join:
 
 def server_addresses(host: Host) -> list[str]:
     """Return where the cluster's live servers take part in gossip."""
-    members = api.ask(host, "agent/members").value
-    alive = [each for each in members if each["Status"] == ALIVE] if isinstance(members, list) else []
+    alive = (each for each in api.ask(host, "agent/members").entries if each["Status"] == ALIVE)
     return [with_port(each["Addr"], each["Port"]) for each in alive if quorum.raft_address(each)]
 
 
@@ -245,9 +247,8 @@ def member_networks(host: Host) -> list[str]:
     The agent's port is not among those that the guard closes to containers. A container that joins there without a
     gossip key would be a member for all others as well, and could become a server.
     """
-    members = api.ask(host, "agent/members").value
-    count = api.ask(host, "agent/self").text("Stats", "serf_lan", "members")
-    if not isinstance(members, list) or str(len(members)) != count:
+    members = api.ask(host, "agent/members").entries
+    if str(len(members)) != api.ask(host, "agent/self").text("Stats", "serf_lan", "members"):
         return []
     addresses = sorted({str(each.get("Addr")) for each in members if isinstance(each, dict)})
     return [f"{each}/{128 if ':' in each else 32}" for each in addresses]
@@ -288,11 +289,6 @@ def gossip_addresses(host: Host, effective_config: Effective) -> tuple[str, str]
     raise Failure(f"Consul does not run on this host: systemctl start {host.built_in.consul_unit}")
 
 
-def gossip_key(host: Host, effective_config: Effective) -> str:
-    """Return the key that the agent sends with: the first of its keyring, which overrides the configured one."""
-    return next(iter(data.read_keyring(host, effective_config)), effective_config.config.text("encrypt"))
-
-
 def free_port(address: str) -> int:
     """Return a port that no program uses at the address, by TCP and UDP."""
     family = socket.AF_INET6 if ":" in address else socket.AF_INET
@@ -303,18 +299,3 @@ def free_port(address: str) -> int:
             with suppress(OSError):
                 datagram.bind((address, port))
                 return port
-
-
-def wait_for_cluster(host: Host, socket_path: str, process: Any, log: str) -> None:
-    """Wait until the second agent reaches the cluster's servers; raise Failure with Consul's own reason."""
-    end = time.monotonic() + START_SECONDS
-    while time.monotonic() < end and process.poll() is None:
-        # A cluster without a leader still accepts some commands, so its servers are enough.
-        if os.path.exists(socket_path) and api.fetch(host, "status/peers", token="", at=socket_path)[0] == api.OK:
-            return
-        time.sleep(PAUSE)
-    complaints = [line for line in read_text(log).splitlines() if "[ERROR]" in line or line.startswith("==> ")]
-    reason = shorten(complaints[-1].partition("[ERROR]")[2] or complaints[-1]) if complaints else "it is silent"
-    hint = f"; if the cluster has another gossip key, set it in GOSSIP_KEY_FILE in {FILE}, then apply"
-    is_encrypted = any("encrypt" in key for key in effective.read(host).config.values)
-    raise Failure(f"the agent for this command did not reach the cluster: {reason}{hint if is_encrypted else ''}")

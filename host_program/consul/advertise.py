@@ -13,7 +13,7 @@ from host_program.consul.config.unit import PACKAGED_UNIT
 from host_program.consul.private_network import INNER, PRIVATE
 from host_program.settings import SET, Host, is_address
 from host_program.system.files import read_text
-from host_program.system.output import Failure
+from host_program.system.output import Failure, shorten
 from host_program.system.queries import ask
 
 # A Consul that is bound to every IPv4 address still looks for the one at which other hosts reach it.
@@ -132,11 +132,13 @@ def required(host: Host) -> str:
 
 def describe_absence(host: Host) -> tuple[str, str]:
     """Return which settings select no address, and which addresses the host has; and the remedy."""
-    reason, remedy = private_network.absence(host)
     if private_network.is_mistaken(host):
-        return reason, remedy
+        return "the line that chooses this host's address has a mistake", "correct that line"
+    interface, network = (host.values[key] for key in private_network.KEYS)
+    place = " ".join(f"{word} {value}" for word, value in (("on", interface), ("in", network)) if value)
     settings = " ".join(f"{key}={host.values[key]}" for key in private_network.KEYS if host.values[key])
-    return f"{reason} ({settings}); it has {private_network.describe(host, listed('-4'))}", remedy
+    reason = f"this host has no IPv4 address {place} yet ({settings}); it has {describe_addresses(host)}"
+    return reason, f"bring that interface up; or: {SET} {'HOST_INTERFACE=NAME' if interface else 'HOST_IP=NETWORK'}"
 
 
 def of_container(host: Host) -> str:
@@ -228,6 +230,11 @@ def can_listen(address: str) -> bool:
     return not own or any(ipaddress.ip_address(each) == wanted for _, each in own)
 
 
-def describe_addresses(host: Host, wanted: str) -> str:
-    """Return this host's addresses of the same family as the wanted one."""
-    return private_network.describe(host, listed("-6" if ":" in wanted else "-4"))
+def describe_addresses(host: Host, wanted: str = ANY_IPV4) -> str:
+    """Return the addresses of the wanted one's family at which other hosts may reach this one, with interfaces."""
+    shown = [
+        f"{address} on {name}"
+        for name, address in listed("-6" if ":" in wanted else "-4")
+        if not INNER.match(name) and address != host.built_in.address and not address.startswith("fe80:")
+    ]
+    return shorten(", ".join(shown)) or "none"

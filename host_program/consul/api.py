@@ -64,6 +64,11 @@ class Answer(NamedTuple):
         """Whether the agent is at its limit, or its answer unreadable; neither means that there is nothing."""
         return isinstance(self, _Error) and self.status in {FAILING, UNREADABLE}
 
+    @property
+    def entries(self) -> list[Any]:
+        """The list in the body; empty if it has none."""
+        return self.value if isinstance(self.value, list) else []
+
     def pick(self, *keys: str) -> Any:
         """Return the value below the keys; None if one of them is missing."""
         value = self.value
@@ -255,13 +260,12 @@ class Client(NamedTuple):
 
     def items(self, path: str) -> list[Any]:
         """Return the list at a path; raise Failure if the query fails."""
-        value = require(self.read(path), is_ok=True).value
-        return value if isinstance(value, list) else []
+        return require(self.read(path), is_ok=True).entries
 
     def request(self, method: str, path: str, content: bytes = b"") -> tuple[int, bytes]:
         """Send a request, and return the status and the body."""
-        options: dict[str, Any] = {"token": self.token, "at": self.place, "seconds": self.seconds}
-        return fetch(self.host, path, method=method, content=content, **options)
+        host, place, token, seconds = self
+        return fetch(host, path, method=method, content=content, token=token, at=place, seconds=seconds)
 
     def send(self, method: str, path: str, content: bytes = b"") -> tuple[int, str]:
         """Send a change, and return the status and the beginning of the body."""

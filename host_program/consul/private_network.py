@@ -5,9 +5,8 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable
 
-from host_program.settings import SET, Host
+from host_program.settings import Host
 from host_program.settings.values import NOT_A_NETWORK
-from host_program.system.output import shorten
 
 # Interfaces of container engines and virtual machines: no other host reaches their addresses.
 INNER = re.compile(r"(?:docker|br-[0-9a-f]{12}|veth|podman|cni|flannel|cali|virbr|lxc|lxd|incus|nomad|dummy|lo$)")
@@ -34,26 +33,6 @@ def choose(host: Host, addresses: Iterable[tuple[str, str]], last: str = "") -> 
     ]
     found.sort(key=lambda address: (not PRIVATE.match(address), address != last))
     return "" if is_mistaken(host) else "".join(found[:1])
-
-
-def absence(host: Host) -> tuple[str, str]:
-    """Return what is missing while no address fits, and the remedy."""
-    interface, network = (host.values[key] for key in KEYS)
-    if is_mistaken(host):
-        return "the line that chooses this host's address has a mistake", "correct that line"
-    place = " ".join((*([f"on {interface}"] if interface else []), *([f"in {network}"] if network else [])))
-    other = "HOST_INTERFACE=NAME" if interface else "HOST_IP=NETWORK"
-    return f"this host has no IPv4 address {place} yet", f"bring that interface up; or: {SET} {other}"
-
-
-def describe(host: Host, addresses: Iterable[tuple[str, str]]) -> str:
-    """Return those of the addresses at which other hosts may reach this one, with their interfaces."""
-    shown = [
-        f"{address} on {name}"
-        for name, address in addresses
-        if not INNER.match(name) and address != host.built_in.address and not address.startswith("fe80:")
-    ]
-    return shorten(", ".join(shown)) or "none"
 
 
 def is_mistaken(host: Host) -> bool:

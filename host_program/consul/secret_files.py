@@ -18,7 +18,6 @@ from host_program.system.output import Failure
 from host_program.system.process import TIMED_OUT, have, run
 from host_program.system.shared_directory import ForeignLinkError
 
-TLS_KEYS = ("CA_FILE", "CERT_FILE", "KEY_FILE")
 KEPT = "the running configuration is kept"
 # For each key of a token's file: Consul's purpose of the token. None of them is Consul's default token, because that
 # would give every program on the host the agent's rights.
@@ -29,6 +28,7 @@ TOKENS = {
 }
 TOKEN_KEYS = {key: f"acl.tokens.{purpose}" for key, purpose in TOKENS.items()}
 CERTIFICATES = {"CA_FILE": "ca.pem", "CERT_FILE": "cert.pem", "KEY_FILE": "key.pem"}
+TLS_KEYS = tuple(CERTIFICATES)
 ENCRYPTION = ("GOSSIP_KEY_FILE", *CERTIFICATES)
 REGISTRATOR = "REGISTRATOR_TOKEN_FILE"
 MANAGEMENT = "MANAGEMENT_TOKEN_FILE"
@@ -40,29 +40,27 @@ class ContentError(OSError):
 
 def file_fault(host: Host, name: str) -> str:
     """Return why the file that the key names cannot be used; empty if it can, or if the key is empty."""
-    place = host.values[name]
-    if not place:
-        return ""
-    if place == WRONG:
-        return "the line has a mistake"
     try:
-        read_secret(host, name)
+        if host.values[name]:
+            read_secret(host, name)
     except OSError as error:
-        return f"{place} {_reading_fault(error)}"
+        return _describe_fault(host.values[name], error)
     return ""
 
 
-def _reading_fault(error: OSError) -> str:
+def _describe_fault(place: str, error: OSError) -> str:
     if isinstance(error, ContentError):
-        return str(error.strerror)
+        return str(error.strerror) if place == WRONG else f"{place} {error.strerror}"
     if isinstance(error, ForeignLinkError):
-        return f"is a link of {error.user}, who may not read the file to which it leads: name that file"
+        return f"{place} is a link of {error.user}, who may not read the file to which it leads: name that file"
     reasons = {FileNotFoundError: "does not exist", IsADirectoryError: "is not a file"}
-    return reasons.get(type(error), "cannot be read")
+    return f"{place} {reasons.get(type(error), 'cannot be read')}"
 
 
 def read_secret(host: Host, name: str) -> bytes:
     """Return the normalised content of the file that the key names; raise OSError if it cannot be used."""
+    if host.values[name] == WRONG:
+        raise ContentError(0, "the line has a mistake")
     kind, path = host.built_in.keys[name].kind, host.path(host.values[name])
     with shared_directory.open_file(path) as file:
         content = file.read(secrets.size_limit(kind) + 1)
@@ -80,7 +78,7 @@ def read_word(host: Host, name: str) -> str:
 def read_token(host: Host, key: str) -> str:
     """Return the token in the file that the key names; empty if none is named or usable, which `check` reports."""
     try:
-        return "" if host.values[key] in {"", WRONG} else read_word(host, key)
+        return read_word(host, key) if host.values[key] else ""
     except OSError:
         return ""
 
@@ -179,25 +177,17 @@ def read_named(host: Host, keys: list[str], consequence: str) -> Credentials:
     """Read the files that the keys name; the problems include files that others can read."""
     found = Credentials({}, {}, set(), [])
     for key in filter(host.values.get, keys):
-        content = _content(host, key)
-        if content is None:
-            fault = file_fault(host, key) or f"{host.values[key]} cannot be read"
+        try:
+            if key in CERTIFICATES:
+                found.certificates[key] = read_secret(host, key)
+            else:
+                found.words[key] = read_word(host, key)
+        except OSError as error:
             found.unusable.add(key)
-            found.problems.append(str(host.problem(key, f"{fault}; {consequence}")))
-        elif key in CERTIFICATES:
-            found.certificates[key] = content
-        else:
-            found.words[key] = content.decode("ascii")
+            found.problems.append(str(host.problem(key, f"{_describe_fault(host.values[key], error)}; {consequence}")))
         if warning := file_warning(host, key):
             found.problems.append(str(host.problem(key, warning)))
     return found
-
-
-def _content(host: Host, key: str) -> bytes | None:
-    try:
-        return None if host.values[key] == WRONG else read_secret(host, key)
-    except OSError:
-        return None
 
 
 def registrator_token(host: Host, found: Credentials) -> Iterator[Change]:

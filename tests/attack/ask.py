@@ -32,7 +32,7 @@ def asked_place(name: str) -> Iterator[str]:
     from host_program.settings import load_host  # noqa: PLC0415
 
     with admin_agent.running(load_host("")) as agent:
-        yield agent.socket
+        yield agent.place
 
 
 def connect(place: str) -> socket.socket:

@@ -4,20 +4,22 @@ from __future__ import annotations
 
 import json
 import os
+from collections.abc import Sequence
+from typing import Any
+from urllib.parse import quote
 
 from host_program import state
-from host_program.consul import access, account, admin_agent, api, discovery, private_api
+from host_program.consul import access, account, admin_agent, api, discovery, private_api, quorum
 from host_program.consul.admin import subcommands
-from host_program.consul.admin.leave import leave
-from host_program.consul.admin_agent import RootAgent, program, run_consul
-from host_program.consul.api import KEYRING_SECONDS, Client
+from host_program.consul.admin_agent import RootAgent, program
+from host_program.consul.api import ALIVE, KEYRING_SECONDS, Answer, Client
 from host_program.consul.config import agent_config, effective
 from host_program.consul.secret_files import MANAGEMENT
 from host_program.settings import APPLY, FILE, Host
-from host_program.system import sockets
+from host_program.system import sockets, systemd
 from host_program.system.files import read_text
-from host_program.system.http import OK, Address, target_of
-from host_program.system.output import Failure, shorten
+from host_program.system.http import OK, Address, target_of, with_port
+from host_program.system.output import Failure, say, shorten, warn
 from host_program.system.process import pass_through
 
 # The commands that concern the agent itself, so that its unit can stand in for the API.
@@ -35,7 +37,7 @@ def main(host: Host, arguments: list[str]) -> int:
     config, name = effective.read(host), subcommands.name_of(arguments)
     chosen = subcommands.option(arguments, "http-addr") or os.environ.get("CONSUL_HTTP_ADDR", "")
     if subcommands.is_other_agent(host, config, chosen):
-        return run_consul(program(host), *arguments, environment=os.environ)
+        return RootAgent(chosen, program(host), os.environ).run(*arguments)
     found = api.find(host)
     place = found or (host.built_in.address, host.built_in.http_port)
     # A pre-existing Consul may run as any user.
@@ -47,7 +49,7 @@ def main(host: Host, arguments: list[str]) -> int:
         os.environ["CONSUL_HTTP_TOKEN"] = token
     caller = Client(host, place, subcommands.token(arguments))
     variables = {} if chosen else subcommands.variables(place)
-    own = RootAgent("", program(host), {**variables, **os.environ}, place)
+    own = RootAgent(place, program(host), {**variables, **os.environ})
     if not name and arguments[0] != "debug":
         return own.run(*arguments)
     itself = caller.read("agent/self")
@@ -65,7 +67,7 @@ def main(host: Host, arguments: list[str]) -> int:
         return leave(caller, arguments, stock=None if is_refused else own)
     if is_refused:
         return run_refused(host, arguments)
-    return change_keyring(host, own, arguments, is_second=False) if name == "keyring" else own.run(*arguments)
+    return run_on(host, own, arguments)
 
 
 def token_of_host(host: Host, arguments: list[str]) -> str:
@@ -94,7 +96,9 @@ def run_refused(host: Host, arguments: list[str]) -> int:
     if verb == "reload":
         return pass_through("systemctl", "reload", unit, environment=os.environ)
     with admin_agent.running(host) as agent:
-        return change_keyring(host, agent, arguments) if verb == "keyring" else agent.run(*arguments)
+        if verb == "keyring":
+            share_keys(host, agent)
+        return run_on(host, agent, arguments)
 
 
 def refuse_stranger(host: Host, place: Address) -> None:
@@ -130,12 +134,10 @@ def refuse_settings(host: Host, arguments: list[str]) -> None:
         raise Failure(f"this host has not joined: set RETRY_JOIN='{servers}' in {FILE}, then: consul-docker-host apply")
 
 
-def change_keyring(host: Host, agent: RootAgent, arguments: list[str], *, is_second: bool = True) -> int:
-    """Run `consul keyring`, or read the key from a file: everybody can read the arguments of Consul's own command."""
-    if is_second:
-        share_keys(host, agent)
+def run_on(host: Host, agent: RootAgent, arguments: list[str]) -> int:
+    """Run a command on an agent; `keyring` also takes @FILE, because everybody can read a command's arguments."""
     action, *words = arguments[1:] or [""]
-    if action not in CHANGES or len(words) != 1 or not words[0].startswith("@"):
+    if arguments[0] != "keyring" or action not in CHANGES or len(words) != 1 or not words[0].startswith("@"):
         return agent.run(*arguments)
     path = words[0][1:]
     key = read_text(path, limit=4096).strip()
@@ -173,3 +175,69 @@ def share_keys(host: Host, agent: RootAgent) -> None:
     for key, count in primary.items():
         if count == number - 1 > 0:
             send_to_keyring(host, agent, "PUT", key)
+
+
+def leave(caller: Client, arguments: Sequence[str], stock: RootAgent | None) -> int:
+    """Leave and stop, by Consul's own command if the agent ``stock`` accepts it; raise Failure to keep the quorum."""
+    unit = caller.host.built_in.consul_unit
+    if not subcommands.has_only_api_options(arguments[1:]):
+        raise Failure("consul leave takes only the options of the API, such as -token-file", subcommands.USAGE)
+    itself, members = _describe(caller), caller.items("agent/members")
+    name, own = itself.text("Config", "NodeName"), quorum.raft_address(itself.pick("Member"))
+    others = [each for each in members if each.get("Name") != name and each.get("Status") == ALIVE]
+    # A token may hide members.
+    is_alone = not others and str(len(members)) == itself.text("Stats", "serf_lan", "members")
+    if own and not (is_alone and caller.items("status/peers") in ([], [own])):
+        quorum.require_quorum_without(caller, own, members)
+    is_in_unit = systemd.show(unit).get(unit, systemd.Unit(unit)).is_live
+    if stock:
+        code = stock.run("leave", *arguments[1:])
+        # An administrator's unit may restart it.
+        return _stop_unit(caller.host) if not code and is_in_unit and os.geteuid() == 0 else code
+    if not is_in_unit:
+        raise Failure(f"not leaving: {unit} does not run this agent, or is being stopped")
+    if is_alone:
+        warn("no other member is alive, so there is nothing to leave; Consul is stopped")
+    if is_alone or (not own and _leaves_at_stop(caller.host, itself)):
+        return _stop_unit(caller.host)
+    return _by_second_agent(caller, name, own, others)
+
+
+def _describe(caller: Client) -> Answer:
+    itself = caller.read("agent/self")
+    if itself.is_refused:
+        raise Failure("not leaving: the agent requires a token (ACL); set CONSUL_HTTP_TOKEN")
+    if not itself.is_ok:
+        start = f"systemctl start {caller.host.built_in.consul_unit}"
+        raise Failure(f"not leaving: the agent does not answer; start it first: {start}")
+    return itself
+
+
+def _by_second_agent(caller: Client, name: str, own: str, others: list[Any]) -> int:
+    """Remove a server from the Raft peers while it still votes, stop the agent, and mark it as left."""
+    join = [with_port(each["Addr"], each["Port"]) for each in others]
+    with admin_agent.running(caller.host, join=join) as agent:
+        second = caller._replace(place=agent.place)
+        if own:
+            quorum.remove(second, own)
+        if code := _stop_unit(caller.host):
+            return code
+        status, reason = second.send("PUT", f"agent/force-leave/{quote(name, safe='')}")
+        if status != OK:
+            raise Failure(f"Consul is stopped, but the cluster lists {name} as failed, not as left: {reason}")
+        if own:
+            # A leader adds every live server that is missing, and may have done so before the stop.
+            quorum.remove(second, own)
+    say("Graceful leave complete")
+    return 0
+
+
+def _stop_unit(host: Host) -> int:
+    return pass_through("systemctl", "stop", host.built_in.consul_unit, environment=os.environ)
+
+
+def _leaves_at_stop(host: Host, itself: Answer) -> bool:
+    """Return whether the running agent leaves its cluster on the signal with which its unit stops it."""
+    if subcommands.is_stopped_by_interrupt(host):
+        return itself.pick("DebugConfig", "SkipLeaveOnInt") is False
+    return itself.pick("DebugConfig", "LeaveOnTerm") is True

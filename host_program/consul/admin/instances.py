@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from concurrent import futures
 from functools import partial
 from typing import Any, NamedTuple
 from urllib.parse import quote
@@ -11,7 +11,7 @@ from host_program.consul import account, api
 from host_program.settings import Host
 from host_program.system.http import Address
 from host_program.system.output import PROGRAM, Failure, clean
-from host_program.system.threads import for_each, start_thread
+from host_program.system.threads import start_thread
 
 # The first of these that the host has may read most. Only root reads their files; others get the default token's view.
 TOKENS = ("MANAGEMENT_TOKEN_FILE", "DNS_TOKEN_FILE", "AGENT_TOKEN_FILE")
@@ -63,7 +63,7 @@ class Reader:
         names = [str(each["Node"]) for each in self._ask("catalog/nodes") or ()]
         at = api.expected(self._host)
         checks = [start_thread(partial(self._ask, f"health/state/{status}", at)) for status in ("critical", "warning")]
-        nodes = list(self._nodes(names, at))
+        nodes = self._nodes(names, at)
         failing: dict[tuple[str, str], list[dict[str, Any]]] = {}
         for check in (check for each in checks for check in each.result() or ()):
             failing.setdefault((check["Node"], check["ServiceID"]), []).append(check)
@@ -84,23 +84,14 @@ class Reader:
             if isinstance(latest, dict) and all(latest.get(key) == check.get(key) for key in ("Node", "Status")):
                 check["Output"] = latest.get("Output")
 
-    def _nodes(self, names: list[str], at: Address | None) -> Iterator[dict[str, Any]]:
-        answers: dict[str, Any] = {}
-
-        def read(name: str) -> None:
+    def _nodes(self, names: list[str], at: Address | None) -> list[dict[str, Any]]:
+        paths = [f"catalog/node/{quote(name, safe='')}" for name in names]
+        with futures.ThreadPoolExecutor(AT_ONCE) as pool:
             try:
-                answers[name] = self._ask(f"catalog/node/{quote(name, safe='')}", at)
-            except Failure as failure:
-                answers[name] = failure
-
-        for_each(read, names, at_once=AT_ONCE, seconds=4 * self._seconds)
-        for name in names:
-            answer = answers.get(name, Failure(f"reading the catalog has timed out; see {PROGRAM} check"))
-            if isinstance(answer, Failure):
-                raise answer
-            # A node may have left meanwhile.
-            if answer:
-                yield answer
+                # A node may have left meanwhile.
+                return list(filter(None, pool.map(partial(self._ask, at=at), paths, timeout=4 * self._seconds)))
+            except futures.TimeoutError:
+                raise Failure(f"reading the catalog has timed out; see {PROGRAM} check") from None
 
     def _ask(self, path: str, at: Address | None = None) -> Any:
         answer = api.ask(

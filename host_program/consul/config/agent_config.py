@@ -324,8 +324,7 @@ def _unreadable(path: str, error: OSError) -> Parsed:
 
 def _parse(text: str, path: str, *, is_json: bool, has_lines: bool = True) -> Parsed:
     try:
-        # Consul takes the content of a .hcl file for JSON if it begins with a brace.
-        document = read_document(text, is_json=is_json or text.lstrip()[:1] == "{")
+        document = read_document(text, is_json=is_json)
     except HclError as error:
         return Parsed(faults=(Fault(f"{path}:{error.line}" if has_lines else path, shorten(error.reason)),))
     faults = []

@@ -49,24 +49,16 @@ class Document(NamedTuple):
     comma_line: int = 0
 
 
-def parse(text: str) -> dict[str, Any]:
-    """Return the values of a text in HCL or JSON; raise HclError if it is neither.
+def read_document(text: str, *, is_json: bool = False) -> Document:
+    """Return the values of a text in HCL or JSON with their lines; raise HclError if it is neither.
 
-    A block is a dictionary, and blocks of the same name are a list of dictionaries. JSON may have comments and a comma
-    after the last item.
+    A block is a dictionary, and blocks of the same name are a list of dictionaries.
     """
-    return read_document(text).values
-
-
-def read_document(text: str, *, is_json: bool | None = None) -> Document:
-    """Return the values of a text with their lines; the text decides its language unless ``is_json`` is given."""
-    start = _Reader(text)
-    if "\0" in text:
-        raise start.fault("has a zero byte, as in UTF-16; save the file as UTF-8", text.index("\0"))
-    start.skip()
-    if is_json is None:
-        is_json = start.peek() == "{"
+    # Consul takes the content of a .hcl file for JSON if it begins with a brace.
+    is_json = is_json or text.lstrip()[:1] == "{"
     parser: _Json | _Hcl = _Json(text) if is_json else _Hcl(text)
+    if "\0" in text:
+        raise parser.fault("has a zero byte, as in UTF-16; save the file as UTF-8", text.index("\0"))
     parser.skip()
     values = parser.read()
     parser.skip()

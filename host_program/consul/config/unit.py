@@ -92,11 +92,6 @@ def read_unit(host: Host) -> ConsulUnit:
     )
 
 
-def command_line_of(host: Host, unit: UnitFile, *, with_ours: bool = False) -> CommandLine | None:
-    """Return the command line of any unit; None if it starts nothing."""
-    return _command_line(unit, unit_files.environment_of(host, unit), with_ours=with_ours)
-
-
 def _command_line(unit: UnitFile, environment: dict[str, str], *, with_ours: bool) -> CommandLine | None:
     commands = unit.all("ExecStart")
     if not commands:

@@ -206,6 +206,5 @@ def find_leading(host: Host, config: Effective) -> list[str]:
     # Below a prefix, the addresses are those of another host's network.
     if host.root:
         return []
-    peers = api.ask(host, "status/peers").value
-    addresses = [split_port(str(each))[0] for each in peers] if isinstance(peers, list) else []
+    addresses = [split_port(str(each))[0] for each in api.ask(host, "status/peers").entries]
     return survey(host, config, [each for each in addresses if not is_local(each)]).leading

@@ -14,7 +14,6 @@ import contextlib
 import json
 import os
 import re
-import time
 from typing import Any
 
 from host_program import state
@@ -24,7 +23,7 @@ from host_program.consul.config.unit import PACKAGED_UNIT
 from host_program.settings import Host, is_address
 from host_program.system.files import read_text, write_private
 from host_program.system.output import Failure, warn
-from host_program.system.process import have, timeout_factor
+from host_program.system.process import have, wait_until
 
 PROVIDER = "provider="
 SECONDS = 15.0
@@ -35,6 +34,7 @@ ATTEMPTS = 20
 NO_SERVER = "the-cloud-has-named-no-server.invalid"
 JOINING = re.compile(r"\(LAN\) joining: (.*)\n")
 WITHOUT = re.compile("will retry|No servers to join|Join cluster failed")
+RESULT = re.compile(f"{JOINING.pattern}|{WITHOUT.pattern}")
 NONE_FOUND = "No servers to join"
 
 
@@ -105,20 +105,14 @@ def _ask_cloud(asked: list[str], directory: str) -> list[str]:
     shutil.rmtree(directory, ignore_errors=True)
     try:
         os.mkdir(directory, 0o700)
-        log = f"{directory}/log"
         command = ("consul", "agent", f"-config-file={directory}/agent.json")
-        with TemporaryAgent(command, directory, _configuration(directory, asked), os.environ) as process:
-            end = time.monotonic() + SECONDS * timeout_factor()
-            while time.monotonic() < end and process.poll() is None:
-                text = read_text(log)
-                if joining := JOINING.search(text):
-                    words = re.findall(r"[0-9A-Fa-f.:]+", joining[1])
-                    return [word for word in words if is_address(word)]
-                if WITHOUT.search(text):
-                    if NONE_FOUND not in text:
-                        warn("Consul logs the cloud's servers in a form that this package does not know; upgrade it")
-                    break
-                time.sleep(0.05)
+        with TemporaryAgent(command, directory, _configuration(directory, asked), os.environ) as agent:
+            wait_until(lambda: agent.poll() is not None or RESULT.search(read_text(agent.log)), SECONDS, 0.05)
+            text = read_text(agent.log)
+        if joining := JOINING.search(text):
+            return [word for word in re.findall(r"[0-9A-Fa-f.:]+", joining[1]) if is_address(word)]
+        if WITHOUT.search(text) and NONE_FOUND not in text:
+            warn("Consul logs the cloud's servers in a form that this package does not know; upgrade it")
     except Failure as failure:
         warn(f"the cloud was not asked for the servers: {failure}")
     finally:

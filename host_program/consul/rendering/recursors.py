@@ -81,6 +81,6 @@ def _servers_in(host: Host, path: str) -> list[tuple[str, str]]:
 def _is_private(host: Host, given: Mapping[str, Any]) -> bool:
     """Return whether only this host reaches Consul's DNS, which resolves every name for everybody with recursors."""
     addresses = str(given.get("addresses.dns") or given.get("client_addr") or "").split()
-    is_local = all(address.startswith("127.") or address in {host.built_in.address, "::1"} for address in addresses)
+    are_local = all(address.startswith("127.") or address in {host.built_in.address, "::1"} for address in addresses)
     # At port 53 dnsmasq may ask Consul for all names.
-    return is_local and given.get("ports.dns") != 53
+    return are_local and given.get("ports.dns") != 53

@@ -101,14 +101,9 @@ def _restart(host: Host, theirs: agent_config.AgentConfig, request: Change) -> N
     restart_checks.require_safe(host, theirs)
     (_had_leader.add if api.ask(host, "status/leader").text() else _had_leader.discard)(host.root)
     own = turn.Turn(host, effective.extend(host, theirs).config, is_attended=True)
+    factor = timeout_factor()
     try:
-        in_turn(
-            host,
-            own,
-            request.execute,
-            seconds=UNSAFE_SECONDS * timeout_factor(),
-            longest=TURNS_SECONDS * timeout_factor(),
-        )
+        in_turn(host, own, request.execute, seconds=UNSAFE_SECONDS * factor, longest=TURNS_SECONDS * factor)
     except Failure as failure:
         text = f"consul is not restarted: {failure}; correct that, then: {APPLY}, or {_at_once(host)}"
         note(host, text)
@@ -156,9 +151,9 @@ def _wait_until_back(host: Host, own: Turn) -> None:
 
 def _has_started(host: Host) -> bool:
     """Return whether the new agent runs; with Type=notify, the job of a server that joins nobody never ends."""
-    if not has_job(host):
-        return True
     name = host.built_in.consul_unit
+    if not systemd.has_job(name):
+        return True
     unit = systemd.show(name).get(name, systemd.Unit(name))
     return unit.is_live and not unit.is_running
 
@@ -220,11 +215,6 @@ def note(host: Host, text: str) -> None:
             state.CONSUL_RESTART.remove(host)
 
 
-def has_job(host: Host) -> bool:
-    """Return whether systemd has yet to start or restart Consul; until then the former agent may answer."""
-    return systemd.has_job(host.built_in.consul_unit)
-
-
 def wait_until_ready(host: Host, seconds: float) -> bool:
     """Wait until the agent that was started or restarted answers, with a leader if it knew one before the restart.
 
@@ -232,7 +222,8 @@ def wait_until_ready(host: Host, seconds: float) -> bool:
     """
     name, end = host.built_in.consul_unit, time.monotonic() + seconds
     while True:
-        is_queued = has_job(host)
+        # Until the job has ended, the former agent may answer.
+        is_queued = systemd.has_job(name)
         unit = systemd.show(name).get(name, systemd.Unit(name))
         if not is_queued and (unit.is_failing or unit.active not in systemd.UP or _lacks_docker(host)):
             return False

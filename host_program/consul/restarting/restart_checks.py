@@ -18,6 +18,7 @@ from host_program.consul.rendering import domains
 from host_program.consul.restarting import outdated
 from host_program.consul.restarting.validation import validate
 from host_program.consul.secret_files import MANAGEMENT
+from host_program.consul.stored import data
 from host_program.settings import APPLY, FILE, Host, is_address
 from host_program.system.files import read_text
 from host_program.system.output import PROGRAM, Failure, shorten
@@ -29,9 +30,8 @@ JOINED_BY_HAND = "it joined its cluster by hand (consul join), and would not fin
 NO_RIGHTS = f"the cluster's ACLs deny the lock for restarts; {PROGRAM} set {MANAGEMENT}=FILE, or: {APPLY}"
 # https://developer.hashicorp.com/consul/docs/reference/cli/agent: -dev persists no state.
 IN_MEMORY = "with -dev it keeps all data in memory, and a restart would delete them"
-# A server writes the time into this file every hour. At its start it refuses to go on if that was too long ago:
+# A server writes the time into data.LAST_SEEN every hour. At its start it refuses to go on if that was too long ago:
 # https://developer.hashicorp.com/consul/docs/reference/agent/configuration-file/general#server_rejoin_age_max
-LAST_SEEN = "server_metadata.json"
 AGE = "168h"
 # On a running server, an old timestamp means a clock jump or a suspend.
 SLEPT = "because the clock was set, or this machine slept, since it wrote the time there"
@@ -107,12 +107,8 @@ def decide(host: Host) -> Decision:
 
 
 def _of_server(host: Host) -> Decision:
-    peers, token = api.ask(host, "status/peers").value, api.read_token(host, MANAGEMENT) or None
-    if (
-        isinstance(peers, list)
-        and len(peers) > 1
-        and api.ask(host, "operator/autopilot/health", token=token).is_refused
-    ):
+    peers, token = api.ask(host, "status/peers").entries, api.read_token(host, MANAGEMENT) or None
+    if len(peers) > 1 and api.ask(host, "operator/autopilot/health", token=token).is_refused:
         return Decision(Verdict.LEFT_ALONE, f"consul is not restarted and runs as before: {NO_RIGHTS}")
     return Decision(Verdict.RESTART, "consul is restarted as soon as its cluster can do without this server")
 
@@ -193,7 +189,7 @@ def offline_too_long(host: Host, config: AgentConfig) -> str:
     """Return why a server refuses to start: by its own file it was away for too long."""
     if not config.get("server"):
         return ""
-    path = f"{config.text('data_dir')}/{LAST_SEEN}"
+    path = f"{config.text('data_dir')}/{data.LAST_SEEN}"
     try:
         last_seen = int(json.loads(read_text(host.path(path)))["last_seen_unix"])
     except (ValueError, TypeError, KeyError, RecursionError):
@@ -232,10 +228,10 @@ def find_lost_servers(host: Host, config: AgentConfig) -> list[str]:
     is_server = bool(agent.pick("Config", "Server")) if agent.is_ok else may_be_server(host, config)
     if is_server and not _leaves_at_stop(config):
         return []
-    peers = api.require(api.ask(host, "status/peers")).value
+    peers = api.require(api.ask(host, "status/peers")).entries
     # The addresses of the servers' RPC, such as 10.0.0.1:8300 and [2001:db8::1]:8300.
     # They become part of a command for people, and while Consul is away, anybody may answer in its place.
-    hosts = [str(peer).rpartition(":")[0].strip("[]") for peer in peers] if isinstance(peers, list) else []
+    hosts = [str(peer).rpartition(":")[0].strip("[]") for peer in peers]
     servers = [each for each in hosts if is_address(each)]
     if is_server and len(servers) == 1:
         return []

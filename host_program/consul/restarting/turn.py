@@ -53,6 +53,7 @@ class Turn:
         self.host = host
         self.is_attended = is_attended
         self.lock = Lock(host, KEY, token=api.read_token(host, MANAGEMENT) or None)
+        self._ask = Client(host, token=self.lock.token, seconds=ASK_SECONDS).ask
         self.agent = agent = self._ask("agent/self")
         is_server = agent.pick("Config", "Server") if agent.is_ok else restart_checks.may_be_server(host, config)
         self.is_server = bool(is_server)
@@ -124,8 +125,7 @@ class Turn:
 
     def _is_outside_gossip(self, leader: str) -> bool:
         """Return whether only Raft reaches this server, as with a former gossip key; it then cannot ask the leader."""
-        members = self._ask("agent/members").value
-        alive = (each for each in members if each.get("Status") == api.ALIVE) if isinstance(members, list) else ()
+        alive = (each for each in self._ask("agent/members").entries if each.get("Status") == api.ALIVE)
         # ACLs may hide the leader from the list.
         return leader not in map(quorum.raft_address, alive) and self._ask("operator/autopilot/health").value is None
 
@@ -191,10 +191,8 @@ class Turn:
 
     def _caught_up(self, voters: list[Any]) -> list[str]:
         """Return the addresses of the voters whose log has the last write of the lock's key."""
-        entries = self._ask(f"kv/{KEY}").value
-        if not isinstance(entries, list):
-            return []
-        return [each["Address"] for each in voters if each["LastIndex"] >= entries[0]["ModifyIndex"]]
+        entries = self._ask(f"kv/{KEY}").entries
+        return [each["Address"] for each in voters if entries and each["LastIndex"] >= entries[0]["ModifyIndex"]]
 
     def _own_address(self, agent: api.Answer) -> str:
         if agent.pick("Member"):
@@ -203,9 +201,6 @@ class Turn:
 
     def _leader(self) -> str:
         return self._ask("status/leader").text()
-
-    def _ask(self, path: str) -> api.Answer:
-        return Client(self.host, token=self.lock.token, seconds=ASK_SECONDS).ask(path)
 
 
 def hand_over(host: Host, agent: api.Answer, token: str | None) -> None:
@@ -217,7 +212,7 @@ def hand_over(host: Host, agent: api.Answer, token: str | None) -> None:
         client.transfer_leader()
         return
     with contextlib.suppress(Failure, OSError), admin_agent.running(host) as second:
-        client._replace(place=second.socket).transfer_leader()
+        client._replace(place=second.place).transfer_leader()
 
 
 def cuts_off(agent: api.Answer, config: AgentConfig) -> bool:

@@ -6,7 +6,7 @@ import contextlib
 import json
 import os
 import re
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Sequence
 
 from host_program import state
 from host_program.consul import account
@@ -28,7 +28,8 @@ def validate(
     """
     reader = account.of_consul(host) if not host.root and _may_change_user() else None
     formats = [f"-config-format={flag.value}" for flag in flags if flag.name == "config-format"]
-    with _flags_as_files(host, flags, reader) as files:
+    with contextlib.ExitStack() as stack:
+        files = _write(host, stack, contents, reader) if (contents := _contents(flags)) else []
         argv = [program, "validate", *formats, *paths, *files]
         if reader:
             argv = ["setpriv", f"--reuid={reader.user}", f"--regid={reader.group}", "--init-groups", *argv]
@@ -42,17 +43,8 @@ def _may_change_user() -> bool:
     return effective is None or bool(int(effective[1], 16) >> 7 & 1)
 
 
-@contextlib.contextmanager
-def _flags_as_files(host: Host, flags: Sequence[Flag], reader: Account | None) -> Iterator[list[str]]:
-    """Give files with what the flags set, which overrides all other files; they may contain secrets.
-
-    `consul validate` takes no flags of `consul agent`, and refuses files that need them, for example because the host
-    has several private addresses: https://developer.hashicorp.com/consul/commands/validate
-    """
-    contents = _contents(flags)
-    if not contents:
-        yield []
-        return
+def _write(host: Host, stack: contextlib.ExitStack, contents: dict[str, str], reader: Account | None) -> list[str]:
+    """Write files that last as long as the stack, and return their paths; they may contain secrets."""
     import shutil  # noqa: PLC0415 - few agents have flags, and each check would pay for these
     import tempfile  # noqa: PLC0415
 
@@ -60,26 +52,22 @@ def _flags_as_files(host: Host, flags: Sequence[Flag], reader: Account | None) -
         os.makedirs(host.path(state.RUN), exist_ok=True)
         folder = tempfile.mkdtemp(prefix="flags-", dir=host.path(state.RUN))
     except OSError:
-        yield []
-        return
-    try:
-        yield _write(folder, contents, reader)
-    finally:
-        shutil.rmtree(folder, ignore_errors=True)
-
-
-def _write(folder: str, contents: dict[str, str], reader: Account | None) -> list[str]:
+        return []
+    stack.callback(shutil.rmtree, folder, ignore_errors=True)
     owner = reader if reader and os.geteuid() == 0 else (-1, -1)
-    paths = [f"{folder}/{name}" for name in contents]
-    for path, text in zip(paths, contents.values()):
-        write_private(path, text.encode(), group=-1, mode=0o600)
-        os.chown(path, *owner)
+    for name, text in contents.items():
+        write_private(f"{folder}/{name}", text.encode(), group=-1, mode=0o600)
+        os.chown(f"{folder}/{name}", *owner)
     os.chown(folder, *owner)
-    return paths
+    return [f"{folder}/{name}" for name in contents]
 
 
 def _contents(flags: Sequence[Flag]) -> dict[str, str]:
-    """Return the content of each file by its name, in Consul's order: fragments of HCL override the other flags."""
+    """Return files with what the flags set, by name and in Consul's order: fragments of HCL override the other flags.
+
+    `consul validate` takes no flags of `consul agent`, and refuses files that need them, for example because the host
+    has several private addresses: https://developer.hashicorp.com/consul/commands/validate
+    """
     document: dict[str, object] = {}
     if is_development(flags):
         # Such an agent needs no data, but the validation does not know that it is one.

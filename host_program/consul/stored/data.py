@@ -83,11 +83,8 @@ def read_keyring(host: Host, config: Effective) -> list[str]:
     place = directory(host, config)
     if not place or config.get("disable_keyring_file") is True:
         return []
-    try:
-        keys = json.loads(read_text(host.path(f"{place}/{LAN_KEYRING}")))
-    except (ValueError, RecursionError):
-        return []
-    return keys if isinstance(keys, list) and all(isinstance(each, str) for each in keys) else []
+    text = read_text(host.path(f"{place}/{LAN_KEYRING}"))
+    return list(json.loads(text)) if _is_keyring(text) else []
 
 
 def prepare_keyring(host: Host, config: Effective) -> None:

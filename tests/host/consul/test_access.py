@@ -369,7 +369,7 @@ def test_the_agent_for_root_shares_the_cluster_and_nothing_else(
     )
     found = loaded(host)
     monkeypatch.setattr(admin_agent, "gossip_addresses", lambda *_: ("127.0.0.1", "127.0.0.1:8301"))
-    made = admin_agent.configuration(found, effective.read(found), "/run/x", [])
+    made = admin_agent.configuration(found, "/run/x")
     assert (made["datacenter"], made["encrypt"], made["server"]) == ("eu-1", "c2VjcmV0", False)
     assert made["tls"]["internal_rpc"] == {"verify_server_hostname": True}
     assert made["addresses"] == {"http": "unix:///run/x/http.sock"}
@@ -377,7 +377,7 @@ def test_the_agent_for_root_shares_the_cluster_and_nothing_else(
     assert {key for key in made if key in {"services", "recursors", "bootstrap_expect", "http_config"}} == set()
     # A keyring that was changed since the start overrides the configuration.
     host.write("opt/consul/serf/local.keyring", '["bmV3", "c2VjcmV0"]')
-    assert admin_agent.configuration(found, effective.read(found), "/run/x", [])["encrypt"] == "bmV3"
+    assert admin_agent.configuration(found, "/run/x")["encrypt"] == "bmV3"
 
 
 def test_a_command_without_arguments_is_a_usage_error(host: FakeHost) -> None:

@@ -6,7 +6,6 @@ import pytest
 
 from host_program.consul import admin_agent, api
 from host_program.consul.admin import command
-from host_program.consul.config import effective
 from host_program.settings import load_host, membership
 
 PLACE = ("169.254.1.1", 8500)
@@ -40,7 +39,7 @@ def test_root_gets_the_token_that_the_host_has_or_else_the_unit(host, monkeypatc
     monkeypatch.setattr(api, "ask", lambda *_, **__: api.Answer(200, {"DebugConfig": {"HTTPBlockEndpoints": []}}))
     monkeypatch.setattr(command, "run_refused", lambda *_: "unit")
     monkeypatch.setattr(
-        admin_agent, "run_consul", lambda *_, environment: f"consul {environment.get('CONSUL_HTTP_TOKEN', '')}"
+        admin_agent, "pass_through", lambda *_, environment: f"consul {environment.get('CONSUL_HTTP_TOKEN', '')}"
     )
     assert command.main(member(host, role), line.split()) == done
 
@@ -56,5 +55,5 @@ def test_a_second_agent_with_auto_encrypt_asks_the_live_servers(host, monkeypatc
     monkeypatch.setattr(api, "ask", lambda *_, **__: api.Answer(200, members))
     monkeypatch.setattr(admin_agent, "gossip_addresses", lambda *_: ("127.0.0.1", "127.0.0.1:8301"))
     found = load_host(str(host.root))
-    made = admin_agent.configuration(found, effective.read(found), "/run/x", [])
+    made = admin_agent.configuration(found, "/run/x")
     assert (made["retry_join"], made["ports"]["server"]) == (["127.0.0.1:8301", "10.0.0.2:8301"], 9300)

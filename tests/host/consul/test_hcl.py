@@ -8,9 +8,14 @@ import pytest
 from hypothesis import strategies as st
 
 from consul_docker_host.core.run import run
-from host_program.consul.config.hcl import HclError, parse, read_document
+from host_program.consul.config.hcl import HclError, read_document
 from tests.host.judge import consul_program
 from tests.support.properties import holds
+
+
+def parse(text: str) -> dict[str, Any]:
+    return read_document(text).values
+
 
 VALUES = {
     "a key with a value": ('datacenter = "eu-1"', {"datacenter": "eu-1"}),
@@ -56,7 +61,7 @@ VALUES = {
 @pytest.mark.parametrize("name", VALUES)
 def test_a_text_has_its_values(name: str) -> None:
     text, values = VALUES[name]
-    assert parse(text) == values
+    assert read_document(text, is_json="JSON" in name).values == values
 
 
 MISTAKES = [

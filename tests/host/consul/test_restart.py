@@ -105,7 +105,7 @@ def test_the_wait_ends_with_the_first_step_that_decides(host, running, monkeypat
         execute(restart.changes(running, is_package=False))
     left = list(steps)
     monkeypatch.setattr(time, "sleep", lambda _: left.pop(0))
-    monkeypatch.setattr(restart, "has_job", lambda _: left[0][0])
+    monkeypatch.setattr(systemd, "has_job", lambda _: left[0][0])
     monkeypatch.setattr(systemd, "show", lambda name: {name: systemd.Unit(name, "loaded", *left[0][1:3])})
     monkeypatch.setattr(api, "ask", lambda *_: Answer(0 if left[0][3] is None else 200, left[0][3]))
     assert restart.wait_until_ready(running, 60) is is_ready
@@ -127,7 +127,7 @@ def test_an_agent_in_a_container_is_not_awaited_while_docker_is_stopped(
     host.replace("docker", "exit 0")
     left = [0, 200]
     monkeypatch.setattr(time, "sleep", lambda seconds: seconds == restart.PAUSE and left.pop(0))
-    monkeypatch.setattr(restart, "has_job", lambda _: False)
+    monkeypatch.setattr(systemd, "has_job", lambda _: False)
     monkeypatch.setattr(systemd, "show", lambda name: {name: systemd.Unit(name, "loaded", "active", "running")})
     monkeypatch.setattr(api, "ask", lambda *_: Answer(left[0], "leader"))
     running = running._replace(built_in=running.built_in._replace(consul_unit=agent))

@@ -119,7 +119,7 @@ def start(host, monkeypatch):
         monkeypatch.setattr(rolling_restart, "run", made.run)
         monkeypatch.setattr(systemd, "request_restart", made.run)
         monkeypatch.setattr(restart_checks, "require_safe", lambda *_: None)
-        monkeypatch.setattr(restart, "has_job", lambda _: False)
+        monkeypatch.setattr(systemd, "has_job", lambda _: False)
         monkeypatch.setattr(restart, "timeout_factor", lambda: 1)
         monkeypatch.setattr(turn, "timeout_factor", lambda: 1)
         return made

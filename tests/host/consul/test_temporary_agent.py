@@ -117,5 +117,5 @@ def test_an_agent_that_has_run_is_not_started_again(host, take):
         admin_agent.started(host, folder, document) as agent,
         pytest.raises(Failure, match="did not reach the cluster"),
     ):
-        admin_agent.wait_for_cluster(host, f"{folder}/http.sock", agent, f"{folder}/log")
+        agent.wait_for_cluster(host)
     assert chosen == []

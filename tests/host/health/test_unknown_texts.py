@@ -96,7 +96,7 @@ def test_a_refused_join_token(tmp_path, monkeypatch, log, said):
     (tmp_path / "log").write_text(log)
     token = JoinToken("client", "dc1", "consul", "8300 8301 8302", [], "", "", "", 0)
     with pytest.raises(Failure, match=said):
-        fetch._wait(None, token, str(tmp_path), SimpleNamespace(poll=lambda: None))
+        fetch._wait(None, token, SimpleNamespace(socket="", log=f"{tmp_path}/log", poll=lambda: None))
 
 
 def test_the_key_for_three_servers_has_a_value(monkeypatch):
