@@ -41,10 +41,14 @@ class Overlay(NamedTuple):
         return {match[1] for match in found if match and not match[2] and not LEFT_OUT.fullmatch(match[1])}
 
 
+def find_started(text: str) -> list[str]:
+    """Return the units that the text of units and drop-ins starts."""
+    return " ".join(STARTED.findall(text)).replace("\\", " ").split()
+
+
 def parse(text: str) -> Overlay:
     """Return the overlay of a text that has its list, and then the text of its units and drop-ins."""
-    names = " ".join(STARTED.findall(text)).replace("\\", " ").split()
-    started = {name for name in (*names, *_ENABLED.findall(text)) if not LEFT_OUT.fullmatch(name)}
+    started = {name for name in (*find_started(text), *_ENABLED.findall(text)) if not LEFT_OUT.fullmatch(name)}
     return Overlay({path: digest for digest, path in ENTRY.findall(text)}, started)
 
 
@@ -72,9 +76,11 @@ def after_upgrade(host: Host) -> Iterator[Change]:
 
 def _stop(former: Overlay, current: Overlay) -> Iterator[Change]:
     """Stop the units whose files are gone or now mask them, and those that nothing wants any more."""
-    gone = [unit.name for unit in _shown(former.units - current.units) if unit.is_missing and not unit.is_stopped]
-    unwanted = [unit.name for unit in _shown(former.started - current.started) if not unit.is_stopped]
-    masked = [unit.name for unit in _shown(_changed_units(former, current)) if unit.is_masked and not unit.is_stopped]
+    gone = [unit.name for unit in show_units(former.units - current.units) if unit.is_missing and not unit.is_stopped]
+    unwanted = [unit.name for unit in show_units(former.started - current.started) if not unit.is_stopped]
+    masked = [
+        unit.name for unit in show_units(_changed_units(former, current)) if unit.is_masked and not unit.is_stopped
+    ]
     names = sorted({*gone, *masked, *(name for name in unwanted if _is_unneeded(name))})
     if names:
         # It is awaited, because a renamed unit may need the former one's port.
@@ -104,7 +110,7 @@ def _restart(host: Host, current: Overlay, changed: set[str]) -> Iterator[Change
         is_changed = changed.intersection(paths) or _reads(host, paths, changed)
         if name.endswith(".target") or not is_changed:
             continue
-        running = (each for each in _shown({name}) if each.active in systemd.UP)
+        running = (each for each in show_units({name}) if each.active in systemd.UP)
         for unit in (each.name for each in running if not each.is_missing and not each.is_masked):
             if name in current.units or name in current.started:
                 yield changes.command(SUBJECT, f"restart {unit}", "systemctl", "--no-block", "try-restart", unit)
@@ -119,6 +125,6 @@ def _reads(host: Host, files: Iterable[str], changed: set[str]) -> bool:
     return any(path in text for path in changed)
 
 
-def _shown(names: set[str]) -> list[systemd.Unit]:
+def show_units(names: set[str]) -> list[systemd.Unit]:
     """Return the units of these names; a template stands for its instances."""
     return list(systemd.show(*sorted(name.replace("@.", "@*.") for name in names)).values()) if names else []

@@ -10,7 +10,7 @@ import time
 from host_program.health.checks import Line, worst
 from host_program.health.examination import examine
 from host_program.health.facts import Facts
-from host_program.health.finding import BROKEN, OK, STARTING, STOPPING, WARN, with_code
+from host_program.health.finding import BROKEN, OK, STARTING, STOPPING, WARN
 from host_program.settings import Host
 from host_program.system import output
 from host_program.system.output import Failure
@@ -73,12 +73,8 @@ def as_text(lines: tuple[Line, ...]) -> list[str]:
 def as_json(lines: tuple[Line, ...]) -> dict[str, object]:
     """Return the report as tests/host/check.schema.json describes it."""
     state = worst(lines)
-    return {"version": 1, "ok": state in {OK, WARN}, "state": state, "links": [_line_as_json(line) for line in lines]}
-
-
-def _line_as_json(line: Line) -> dict[str, str]:
-    finding = with_code(line.finding)
-    return {"name": line.item, **finding._asdict(), "code": finding.code, "application": finding.application}
+    links = [{"name": item, **finding._asdict()} for item, finding in lines]
+    return {"version": 1, "ok": state in {OK, WARN}, "state": state, "links": links}
 
 
 def as_prometheus(lines: tuple[Line, ...]) -> str:

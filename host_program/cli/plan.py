@@ -6,9 +6,9 @@ import os
 from collections.abc import Sequence
 
 from host_program.consul.config.redact import without_secrets
-from host_program.health import adoption, survey
+from host_program.health import adoption
 from host_program.health.adoption import TELLING, Adoption, Item
-from host_program.health.survey import ENGINES, FIREWALLS, Facts
+from host_program.health.survey import ENGINES, FIREWALLS, Survey
 from host_program.reconcile import Reconciliation
 from host_program.settings import APPLY, Host
 from host_program.system import output
@@ -19,15 +19,15 @@ from host_program.system.systemd import DNSMASQ
 
 def main(host: Host, *, json: bool = False, brief: bool = False) -> int:
     """Print the plan as text, as JSON, or in a few lines for a package manager's output."""
-    facts = survey.survey_host(host)
-    plan = adoption.make(facts)
+    survey = Survey(host)
+    plan = adoption.make(survey)
     if brief:
         output.say(*as_brief(plan))
         return 0
     is_root = bool(host.root) or os.geteuid() == 0
     changes = list(Reconciliation(host, is_dry=True).changes()) if is_root else None
     if json:
-        output.say_json(as_json(facts, plan, changes))
+        output.say_json(as_json(survey, plan, changes))
     else:
         output.say(*as_text(plan, changes))
     return 0
@@ -38,7 +38,7 @@ def next_command(plan: Adoption, changes: Sequence[Change] | None = None) -> str
     return APPLY if changes or not all(item.is_done for item in plan.added) else ""
 
 
-def as_text(plan: Adoption, changes: Sequence[Change] | None = ()) -> list[str]:
+def as_text(plan: Adoption, changes: Sequence[Change] | None) -> list[str]:
     """Return the plan for people."""
     lines = ["Found:", *(_line(item) for item in plan.found), "", "Added:"]
     lines += [f"{_line(item)}{'' if item.is_done else '  (not yet)'}" for item in plan.added]
@@ -87,9 +87,9 @@ def _of_existing(plan: Adoption) -> list[str]:
     return lines
 
 
-def as_json(facts: Facts, plan: Adoption, changes: Sequence[Change] | None = None) -> dict[str, object]:
+def as_json(survey: Survey, plan: Adoption, changes: Sequence[Change] | None) -> dict[str, object]:
     """Return the plan as tests/host/plan.schema.json describes it."""
-    theirs, agent = facts.effective.theirs, facts.agent
+    theirs, agent = survey.effective.theirs, survey.agent
     command = theirs.command
     shown = {
         key: {"value": without_secrets(key, value.value), "source": value.source}
@@ -99,27 +99,27 @@ def as_json(facts: Facts, plan: Adoption, changes: Sequence[Change] | None = Non
     return {
         "version": 1,
         "consul": {
-            "unit": facts.consul_unit.name,
-            "state": facts.consul_unit.active,
-            "is_masked": facts.consul_unit.is_masked,
+            "unit": survey.consul_unit.name,
+            "state": survey.consul_unit.active,
+            "is_masked": survey.consul_unit.is_masked,
             "place": command.place if command else "",
             "command": command.shown if command else "",
             "problem": command.problem if command else "",
-            "reads_settings": facts.effective.has_ours,
+            "reads_settings": survey.effective.has_ours,
             "is_answering": bool(agent.status),
-            "role": facts.role,
+            "role": survey.role,
             "datacenter": agent.text("Config", "Datacenter"),
-            "leader": facts.leader,
+            "leader": survey.leader,
             "values": shown,
             "faults": [str(fault) for fault in theirs.faults],
-            "processes": [{"process": each.number, "run_by": each.shown} for each in facts.processes],
+            "processes": [{"process": each.number, "run_by": each.shown} for each in survey.processes],
         },
-        "port_53": [each._asdict() for each in facts.listeners],
-        "resolver": facts.resolver,
-        "upstreams": list(facts.upstreams),
-        "firewalls": facts.active(*FIREWALLS),
-        "engines": facts.active(*ENGINES),
-        "bridges": [{"name": name, "is_let_in": name not in facts.blocked} for name in facts.bridges],
+        "port_53": [each._asdict() for each in survey.listeners],
+        "resolver": survey.resolver,
+        "upstreams": list(survey.upstreams),
+        "firewalls": survey.active(*FIREWALLS),
+        "engines": survey.active(*ENGINES),
+        "bridges": [{"name": name, "is_let_in": name not in survey.blocked} for name in survey.bridges],
         "added": [{"subject": each.subject, "text": each.text, "is_done": each.is_done} for each in plan.added],
         "not_changed": [{"subject": each.subject, "text": each.text, "remedy": each.remedy} for each in plan.unchanged],
         "missing": [{"subject": each.subject, "text": each.text, "remedy": each.remedy} for each in plan.missing],

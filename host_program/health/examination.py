@@ -9,18 +9,17 @@ from host_program.consul.config.redact import without_secrets
 from host_program.health import codes
 from host_program.health.checks import Line, reasons, walk
 from host_program.health.facts import Facts, gather
-from host_program.health.finding import BROKEN, OK, WARN, broken, coded, is_timeout, starting, timed_out, with_code
-from host_program.health.probes import join
+from host_program.health.finding import BROKEN, OK, WARN, broken, is_timeout, starting, timed_out
+from host_program.health.probes import journal
 from host_program.settings import Host
 from host_program.system import process, systemd
 from host_program.system.output import shorten
-from host_program.system.process import run
 from host_program.system.systemd import Unit
 
 SYMPTOM = re.compile(r"timed out$|no answer|does not answer|no leader|does not know|the catalog and DNS")
 OF_CONSUL = {"consul", "api", "joined", "dns", "registrator"}
 # A fault that lasts is logged again, at the latest because of the check's own requests.
-RECENT = "--since=-30s"
+RECENT_SECONDS = 30
 CONSULS_ERROR = re.compile(r'\[ERROR\]|"@level":"error"|Accept error|blocked by ACLs')
 # These only repeat the symptom, or concern the requests of other programs.
 NO_REASON = re.compile(r"No cluster leader|No known Consul servers|Request error")
@@ -55,23 +54,18 @@ def explain_by_log(facts: Facts, lines: tuple[Line, ...]) -> tuple[Line, ...]:
             if item in {*OF_CONSUL, "dnsmasq"} and unit.name not in asked:
                 asked.add(unit.name)
                 reason = _last_error(unit, DNSMASQS_ERROR if item == "dnsmasq" else CONSULS_ERROR)
-        longer = finding._replace(text=f"{finding.text}; its log: {reason}")
-        explained.append(Line(item, coded(longer, with_code(finding).code) if reason else finding))
+        explained.append(Line(item, finding._replace(text=f"{finding.text}; its log: {reason}") if reason else finding))
     return tuple(explained)
 
 
 def _last_error(unit: Unit, pattern: re.Pattern[str]) -> str:
-    if not unit.invocation:
-        return ""
-    log = run(
-        "journalctl", "-q", "-o", "cat", RECENT, "-n", join.LINES, f"_SYSTEMD_INVOCATION_ID={unit.invocation}"
-    ).out
+    log = journal.read_recent(unit, seconds=RECENT_SECONDS)
     return _last([line for line in log.splitlines() if pattern.search(line) and not NO_REASON.search(line)])
 
 
 def _last_refusal(unit: Unit, idents: tuple[str, ...]) -> str:
     """Return the registrar's last line about one of the services, which it logs only once."""
-    lines = join.read_log(unit).splitlines() if unit.invocation else []
+    lines = journal.read_log(unit).splitlines() if unit.invocation else []
     return _last([line for line in lines if any(f"{ident} is not changed in Consul" in line for ident in idents)])
 
 
@@ -90,8 +84,8 @@ def explain_missed_rotation(facts: Facts, lines: tuple[Line, ...]) -> tuple[Line
         sign = f"{isolation.other_key} has a leader, and another gossip key"
     else:
         return lines
-    finding = broken(f"{codes.MISSED_ROTATION_TEXT}, or was expelled: {sign}", reasons.new_token(facts.host))
-    cause = Line("consul", coded(finding, codes.MISSED_ROTATION))
+    text = f"{codes.MISSED_ROTATION_TEXT}, or was expelled: {sign}"
+    cause = Line("consul", broken(text, reasons.new_token(facts.host), codes.MISSED_ROTATION))
     kept = (line for line in lines if line.item not in MISLEADING)
     return tuple(dict.fromkeys(cause if line.item == "consul" else _refer_to_cause(line) for line in kept))
 
@@ -113,7 +107,7 @@ def _ask_to_wait(line: Line) -> Line:
 def _refer_to_cause(line: Line) -> Line:
     if line.item not in DEPENDENT or line.finding.state == OK:
         return line
-    return Line(line.item, line.finding._replace(remedy='fix "consul" first'))
+    return Line(line.item, line.finding._replace(remedy='fix "consul" first', code=""))
 
 
 def examine(host: Host) -> tuple[Facts, tuple[Line, ...]]:
@@ -128,11 +122,12 @@ def examine(host: Host) -> tuple[Facts, tuple[Line, ...]]:
 def _probe(host: Host) -> tuple[Facts, tuple[Line, ...]]:
     process.timed_out.clear()
     facts = gather(host)
+    found = explain_missed_rotation(facts, walk(facts))
     late = {item: program for program in sorted(process.timed_out) for item in ITEMS.get(program, ())}
     lines = (
         Line(item, timed_out(f"cannot be checked: {late[item]}")._replace(state=finding.state))
         if item in late and finding.state != OK
         else Line(item, finding)
-        for item, finding in explain_missed_rotation(facts, walk(facts))
+        for item, finding in found
     )
     return facts, tuple(dict.fromkeys(lines))

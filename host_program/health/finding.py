@@ -13,46 +13,36 @@ TIMED_OUT = "timed out"
 
 
 class Finding(NamedTuple):
-    """An item's state, its description, and the remedy if it is not ok."""
+    """An item's state, its description, and the remedy if it is not ok.
+
+    Programs read the ``code``, one of codes.py, and the ``application`` that it is about in place of the text.
+    """
 
     state: str
     text: str
     remedy: str = ""
+    code: str = ""
+    application: str = ""
 
 
-class CodedFinding(Finding):
-    """A finding with one of codes.py, and the application that it is about. It remains a tuple of three."""
-
-    code = ""
-    application = ""
-
-
-def coded(finding: Finding, code: str, application: str = "") -> CodedFinding:
-    """Return the finding with what programs read in place of its text."""
-    result = CodedFinding(*finding)
-    result.code = code
-    result.application = application
-    return result
-
-
-def with_code(finding: Finding) -> CodedFinding:
-    """Return any finding as one that has a code, which may be empty."""
-    return finding if isinstance(finding, CodedFinding) else coded(finding, "")
-
-
-def ok(text: str) -> Finding:
+def ok(text: str, code: str = "") -> Finding:
     """Return the finding that an item works."""
-    return Finding(OK, text)
+    return Finding(OK, text, code=code)
 
 
-def warn(text: str, remedy: str) -> Finding:
+def warn(text: str, remedy: str, code: str = "") -> Finding:
     """Return the finding that an item works with a fault, or could not be checked."""
-    return Finding(WARN, text, remedy)
+    return Finding(WARN, text, remedy, code)
 
 
-def starting(text: str) -> Finding:
+def needs_root(action: str = "check this") -> Finding:
+    """Return the finding that this user may not do what an item needs."""
+    return warn(f"only root can {action}", "sudo consul-docker-host check")
+
+
+def starting(text: str, code: str = "") -> Finding:
     """Return the finding that an item is not ready yet."""
-    return Finding(STARTING, text, "run the check again in a few seconds")
+    return Finding(STARTING, text, "run the check again in a few seconds", code)
 
 
 def stopping(text: str, remedy: str) -> Finding:
@@ -60,9 +50,9 @@ def stopping(text: str, remedy: str) -> Finding:
     return Finding(STOPPING, text, remedy)
 
 
-def broken(text: str, remedy: str) -> Finding:
+def broken(text: str, remedy: str, code: str = "") -> Finding:
     """Return the finding that an item does not work."""
-    return Finding(BROKEN, text, remedy)
+    return Finding(BROKEN, text, remedy, code)
 
 
 def timed_out(subject: str, unit: str = "") -> Finding:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from host_program.health.checks import backup
 from host_program.health.facts import Facts
 
 # The end of each gauge's name, and what it is.
@@ -29,7 +30,7 @@ def render(facts: Facts, now: int) -> str:
         {"": servers.voters},
         {"": servers.alive if servers.is_visible else None},
         {f'{{certificate="{each.key}"}}': each.validity.end for each in facts.certificates},
-        {"": facts.last_backup},
+        {"": backup.find_newest(facts)},
         {"": sum(each.is_ours and not each.service for each in found)} if is_known else {},
         {'{by="drain"}': ours, '{by="other"}': len(found) - ours} if is_known else {},
     )

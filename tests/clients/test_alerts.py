@@ -4,6 +4,7 @@ import json
 import re
 import subprocess
 from types import SimpleNamespace
+from unittest.mock import patch
 
 import pytest
 
@@ -12,8 +13,8 @@ from host_program.cli.check import as_prometheus
 from host_program.consul.api import Answer
 from host_program.health import metrics
 from host_program.health.checks import Line
-from host_program.health.checks.certificates import Certificate
 from host_program.health.finding import ok
+from host_program.health.probes.certificates import Certificate
 from host_program.health.probes.consul import Agent
 from host_program.health.probes.node import Node
 from host_program.health.probes.servers import Servers
@@ -62,9 +63,9 @@ def healthy():
         consul=SimpleNamespace(agent=Agent(Answer(200, {}), "10.0.0.1:8300", ())),
         node=Node(),
         certificates=[Certificate("CERT_FILE", "", Validity(0, 365 * DAY))],
-        last_backup=1,
     )
-    return as_prometheus((Line("certificates", ok("")), Line("dns", ok("")))) + metrics.render(facts, 0)
+    with patch.object(metrics.backup, "find_newest", return_value=1):
+        return as_prometheus((Line("certificates", ok("")), Line("dns", ok("")))) + metrics.render(facts, 0)
 
 
 def test_metrics_and_rules_are_valid(promtool):

@@ -266,7 +266,7 @@ def test_the_agent_s_token_goes_out_in_a_header_alone(connected: HealthyHost, mo
     connected.run("check", code=0)
     # One comes from a container, which is not entitled to the token, and two are the registrar's, which has none.
     own = [request for request in asked if b"X-Consul-Token" in request]
-    assert (len(asked), len(own)) == (15, 12)
+    assert (len(asked), len(own)) == (14, 11)
     for request in own:
         assert b"\r\nX-Consul-Token: b1946ac9-2de5\r\n" in request
         assert request.count(b"b1946ac9") == 1

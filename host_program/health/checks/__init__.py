@@ -4,13 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable
 from importlib import import_module
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
-from host_program.health.finding import BROKEN, OK, STATES, Finding
+from host_program.health.facts import Facts
+from host_program.health.finding import BROKEN, OK, STATES, Finding, broken
 from host_program.health.items import NAMES
-
-if TYPE_CHECKING:
-    from host_program.health.facts import Facts
 
 CHECKS: dict[str, Callable[[Facts], Iterable[Finding]]] = {
     name: import_module(f"{__name__}.{name}").check for name in NAMES
@@ -34,7 +32,7 @@ def walk(facts: Facts) -> tuple[Line, ...]:
     if not facts.firewall.host.is_blocked:
         return tuple(lines)
     return tuple(
-        Line(item, finding._replace(remedy='fix "address" first'))
+        Line(item, broken(finding.text, 'fix "address" first'))
         if item in ASKING_AT_ADDRESS and finding.state == BROKEN
         else Line(item, finding)
         for item, finding in lines

@@ -3,24 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import TYPE_CHECKING
 
+from host_program.health.facts import Facts
 from host_program.health.finding import Finding, broken, ok, warn
-from host_program.health.probes.network import Network
-
-if TYPE_CHECKING:
-    from host_program.health.facts import Facts
-
-
-def conflict(address: str, network: Network) -> Finding | None:
-    """Return a finding if another program of this host uses the address, or a network that has it."""
-    if not network.user:
-        return None
-    effect = "and would have no connections" if "may get it" in network.user else "which may stop working"
-    return warn(
-        f"{address} is used twice: {network.user}, {effect}",
-        "give that network other addresses, or build the package with another link.address",
-    )
+from host_program.health.probes.network import find_conflict
 
 
 def check(facts: Facts) -> Iterator[Finding]:
@@ -36,7 +22,7 @@ def check(facts: Facts) -> Iterator[Finding]:
             f"ip address delete {address}/32 dev {others[0]}; if a program needs it there, "
             "build the package with another link.address",
         )
-    elif conflicting := conflict(address, facts.network):
+    elif conflicting := find_conflict(address, facts.network):
         yield conflicting
     elif facts.firewall.host.is_blocked:
         yield broken(f"this host does not reach {address}: {facts.firewall.host.reason}", facts.firewall.host.remedy)

@@ -4,19 +4,16 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterator
-from typing import TYPE_CHECKING
 
 from host_program.consul import access, discovery, private_api
 from host_program.consul.api import FAILING, UNREADABLE, Answer, ask, with_reason
 from host_program.consul.config import endpoints
 from host_program.health.checks import consul
-from host_program.health.finding import OK, Finding, broken, ok, timed_out, warn
+from host_program.health.facts import Facts
+from host_program.health.finding import OK, Finding, broken, needs_root, ok, timed_out, warn
 from host_program.settings import FILE, OTHER_REGISTRAR, SET, UNSET, WRONG, Host
 from host_program.system import systemd
 from host_program.system.output import PROGRAM
-
-if TYPE_CHECKING:
-    from host_program.health.facts import Facts
 
 
 def check(facts: Facts) -> Iterator[Finding]:
@@ -175,7 +172,7 @@ def _silent(facts: Facts, at: str) -> Finding:
     config, restart = facts.consul.effective, f"systemctl restart {facts.host.built_in.consul_unit}"
     http, https = endpoints.apis(facts.host, config)
     if not facts.is_root and facts.consul.is_moved:
-        return warn("only root can use the endpoint of this agent's API", "sudo consul-docker-host check")
+        return needs_root("use the endpoint of this agent's API")
     if facts.is_late(http.port):
         return timed_out(f"a request to {at}", facts.host.built_in.consul_unit)
     if http.port:
@@ -215,7 +212,7 @@ def _refused(facts: Facts, at: str) -> Finding:
             "the cluster requires a token for the agent (ACL)", f"{SET} AGENT_TOKEN_FILE=FILE (the agent's token)"
         )
     if not facts.is_root and not os.access(facts.host.path(place), os.R_OK):
-        return warn("only root can read the agent's token", "sudo consul-docker-host check")
+        return needs_root("read the agent's token")
     if not facts.consul.agent.leader:
         return warn(f"answers at {at}, but cannot verify tokens without a leader", 'fix "joined" first')
     return broken(

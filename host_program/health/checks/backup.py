@@ -6,23 +6,26 @@ import contextlib
 import os
 import time
 from collections.abc import Iterator
-from typing import TYPE_CHECKING
 
-from host_program.health.finding import Finding, ok, warn
-from host_program.settings import Host
+from host_program.health.facts import Facts
+from host_program.health.finding import Finding, needs_root, ok, warn
+from host_program.health.probes.consul import is_server
 from host_program.system.systemd import BACKUP, BACKUP_TIMER
-
-if TYPE_CHECKING:
-    from host_program.health.facts import Facts
 
 HOUR = 3600
 # The timer has then missed two backups.
 OLD_SECONDS = 26 * HOUR
 
 
-def newest(host: Host) -> int | None:
-    """Return the time of the newest backup; 0 if there is none, and None if this user may not look."""
-    directory = host.path(host.values["BACKUP_DIR"])
+def _makes_backups(facts: Facts) -> bool:
+    return bool(facts.host.values["BACKUP_DIR"]) and is_server(facts.host, facts.consul.agent, facts.consul.effective)
+
+
+def find_newest(facts: Facts) -> int | None:
+    """Return the time of the newest backup; 0 if there is none, None if this host makes none or hides them."""
+    if not _makes_backups(facts):
+        return None
+    directory = facts.host.path(facts.host.values["BACKUP_DIR"])
     try:
         names = os.listdir(directory)
     except PermissionError:
@@ -39,16 +42,16 @@ def newest(host: Host) -> int | None:
 
 def check(facts: Facts) -> Iterator[Finding]:
     """Check the service's last run and the newest file."""
-    if not facts.has_backups:
+    if not _makes_backups(facts):
         return
-    directory, timer, newest = facts.host.values["BACKUP_DIR"], facts.unit(BACKUP_TIMER), facts.last_backup
+    directory, timer, newest = facts.host.values["BACKUP_DIR"], facts.unit(BACKUP_TIMER), find_newest(facts)
     again = f"systemctl start {BACKUP}"
     if facts.unit(BACKUP).is_failing:
         reason = facts.complaints.get(BACKUP) or f"see journalctl -u {BACKUP}"
         yield warn(f"the last backup failed: {reason}", f"correct that, then: {again}")
         return
     if newest is None:
-        yield warn(f"only root can read {directory}", "sudo consul-docker-host check")
+        yield needs_root(f"read {directory}")
         return
     age = max(0, time.time() - newest)
     text = f"the newest in {directory} is {int(age // HOUR)} h old" if newest else f"there is none in {directory}"

@@ -2,26 +2,29 @@
 
 from __future__ import annotations
 
+import os
 import re
 from collections.abc import Iterator
-from typing import TYPE_CHECKING
 
-from host_program.consul import access, admission, advertise, private_api, releases, version
+from host_program.consul import access, admission, advertise, api, private_api, releases, running, version
 from host_program.consul.admin import subcommands
 from host_program.consul.config import endpoints
 from host_program.consul.config.unit import PACKAGED_UNIT
-from host_program.consul.stored import identity
+from host_program.consul.restarting import outdated
+from host_program.consul.stored import data, identity
 from host_program.health import codes
 from host_program.health.checks import reasons
-from host_program.health.finding import BROKEN, OK, STARTING, WARN, Finding, broken, coded, ok, starting, stopping, warn
+from host_program.health.facts import Facts
+from host_program.health.finding import BROKEN, OK, STARTING, WARN, Finding, broken, ok, starting, stopping, warn
 from host_program.health.probes import join
+from host_program.health.probes.consul import Agent, is_process_running
 from host_program.health.probes.join import JoinError
-from host_program.settings import APPLY, SET, membership
+from host_program.settings import APPLY, SET, Host, membership
+from host_program.system import docker
 from host_program.system.output import PROGRAM, shorten
+from host_program.system.process import run
 from host_program.system.process_table import Process
-
-if TYPE_CHECKING:
-    from host_program.health.facts import Facts
+from host_program.system.systemd import Unit
 
 INSTALL = "install consul from HashiCorp's repository"
 UPGRADE = f"upgrade {PROGRAM}, or report this line with the output of: consul version"
@@ -93,14 +96,16 @@ def _blocked_commands(facts: Facts) -> Iterator[Finding]:
 
 def _unknown_forms(facts: Facts) -> Iterator[Finding]:
     """Yield what the agent does not describe, or stores, in a form that this package knows."""
-    if facts.consul.is_edited:
+    host, fields = facts.host, list(running.unknown(facts.consul.agent.itself.value))
+    if fields and running.is_edited(host):
         yield warn(
             "its configuration files have changed since its start, so other items may miss a fault",
             f"{APPLY}; if that restarts nothing: systemctl restart {facts.host.built_in.consul_unit}",
         )
-    elif fields := facts.consul.unknown_fields:
+    elif fields:
         yield warn(f"unknown what it runs with, so other items may miss a fault: {shorten(' '.join(fields))}", UPGRADE)
-    if paths := facts.consul.unknown_files:
+    directory = data.directory(host, facts.consul.effective)
+    if directory and (paths := list(data.find_unknown_formats(host, directory))):
         yield warn(
             f"has stored data in an unknown format, which a rotation or a boot may need: {shorten(' '.join(paths))}",
             f"if a crash has damaged the file, remove it; otherwise {UPGRADE}",
@@ -138,15 +143,15 @@ def _running(facts: Facts) -> Finding:
         return warn(f"is running, but would fail to restart: {reason}", remedy)
     if facts.consul.waiting:
         return _waits_for_restart(facts.consul.waiting)
-    running = facts.consul.agent.version
-    if facts.consul.is_replaced:
-        return warn(f"still runs version {running}, although its program was replaced", APPLY)
-    untested = version.untested(running)
+    release = facts.consul.agent.version
+    if outdated.is_replaced(facts.host):
+        return warn(f"still runs version {release}, although its program was replaced", APPLY)
+    untested = version.untested(release)
     return (
         _lost_writes(facts)
         or _lost_by_version(facts)
         or _unlisted(facts)
-        or coded(ok(f"runs; {untested}" if untested else "runs"), codes.CONSUL_CURRENT)
+        or ok(f"runs; {untested}" if untested else "runs", codes.CONSUL_CURRENT)
     )
 
 
@@ -164,7 +169,7 @@ def _lost_writes(facts: Facts) -> Finding | None:
 def _unlisted(facts: Facts) -> Finding | None:
     """Return the finding that the servers refuse checks or services of Consul's files."""
     unlisted = facts.node.unlisted
-    if not unlisted.checks and not unlisted.services:
+    if not any(unlisted):
         return None
     kind, names, right, policy = ("check", unlisted.checks, "node:write", "agent")
     if not names:
@@ -181,7 +186,7 @@ def _unlisted(facts: Facts) -> Finding | None:
 def _lost_by_version(facts: Facts) -> Finding | None:
     """Return what does not work because the agent's series lacks a key, or needs a right that its token lacks."""
     host, config = facts.host, facts.consul.effective
-    if facts.consul.lacks_gates_right:
+    if facts.is_root and _lacks_gates_right(host, facts.consul.agent):
         policy = f"the policy {PROGRAM}-agent" if host.member else "the policy of the agent's token"
         return warn(
             f"{releases.DIFFERENCES[releases.GATES_RIGHT].without}: its token lacks {releases.GATES_RIGHT}",
@@ -233,10 +238,10 @@ def _silent(facts: Facts) -> Finding:
         if port in facts.holders:
             return reasons.held(facts.holders[port], port, "consul")
     # The file is checked before the others are validated, because they are incomplete without it.
-    if consul.wanted_file:
+    if facts.consul_unit.is_stopped and (wanted := _wanted_file(host, facts.consul_unit)):
         return broken(
-            f"{name} does not start without {consul.wanted_file}",
-            f"echo 'data_dir = \"/opt/consul\"' >{consul.wanted_file} && systemctl start {name}",
+            f"{name} does not start without {wanted}",
+            f"echo 'data_dir = \"/opt/consul\"' >{wanted} && systemctl start {name}",
         )
     return _unstartable(facts) or _waiting(facts) or _away(facts) or _unsigned(facts) or _program(facts)
 
@@ -306,7 +311,7 @@ def _program(facts: Facts) -> Finding:
     """Return the state of the program, of which nothing else is known."""
     if facts.consul_unit.is_starting and not facts.consul.agent.itself.is_refused:
         return starting("is starting")
-    return ok("runs") if facts.consul.is_running else reasons.stopped(facts, facts.consul_unit.name)
+    return ok("runs") if is_process_running(facts.consul_unit) else reasons.stopped(facts, facts.consul_unit.name)
 
 
 def _invalid(reason: str) -> Finding:
@@ -329,7 +334,7 @@ def _waiting(facts: Facts) -> Finding | None:
         return None
     if not facts.docker.is_answering:
         return broken("waits for Docker", 'fix "docker" first')
-    if facts.consul.has_image is False:
+    if docker.has_image(image, seconds=4) is False:
         text = f"its image is not on this host: {image}, which CONSUL_IMAGE= names"
         return broken(text, f"docker pull {image} && systemctl restart {name}")
     return None
@@ -338,3 +343,23 @@ def _waiting(facts: Facts) -> Finding | None:
 def is_running(facts: Facts) -> bool:
     """Return whether the agent runs, even if it does not answer."""
     return next(check(facts)).state in {OK, WARN}
+
+
+def _wanted_file(host: Host, unit: Unit) -> str:
+    """Return the file without which systemd silently skips the unit; empty if it exists."""
+    condition = re.search(r"^ConditionFileNotEmpty=(/\S+)$", run("systemctl", "cat", unit.name).out, re.MULTILINE)
+    if not condition:
+        return ""
+    try:
+        return "" if os.path.getsize(host.path(condition[1])) else condition[1]
+    except OSError:
+        return condition[1]
+
+
+def _lacks_gates_right(host: Host, agent: Agent) -> bool:
+    """Return whether the agent's token may not read the feature gates, which its series watches."""
+    is_watching = agent.is_server is False and agent.version and releases.has(agent.version, releases.GATES_RIGHT)
+    if not (is_watching and agent.leader and host.values["AGENT_TOKEN_FILE"]):
+        return False
+    # This endpoint needs the same right, and every series has it.
+    return api.ask(host, "operator/raft/configuration?stale", at=agent.place).is_refused

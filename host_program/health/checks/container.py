@@ -5,16 +5,17 @@ from __future__ import annotations
 import socket
 from collections.abc import Iterator, Sequence
 from concurrent.futures import Future
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from host_program import state
 from host_program.dns import resolv_conf
 from host_program.firewall.trace.result import Blocked
 from host_program.health import postponed
 from host_program.health.checks.guard import allow
-from host_program.health.checks.registrator import Target
-from host_program.health.finding import Finding, broken, ok, warn
+from host_program.health.facts import Facts
+from host_program.health.finding import Finding, broken, needs_root, ok, warn
 from host_program.health.probes.docker import Asked, Docker, has_ended
+from host_program.health.probes.published import Target
 from host_program.settings import APPLY, Host, is_address
 from host_program.system import dns_client, netns
 from host_program.system.files import read_text
@@ -23,9 +24,6 @@ from host_program.system.output import shorten
 from host_program.system.process import timeout_factor
 from host_program.system.sockets import is_local
 from host_program.system.threads import for_each, start_thread
-
-if TYPE_CHECKING:
-    from host_program.health.facts import Facts
 
 # Longer than the first repetition of a lost SYN.
 CONNECT_SECONDS = 1.5
@@ -46,7 +44,7 @@ class Reach(NamedTuple):
 def probe_reach(host: Host, asked: Sequence[Asked], targets: Sequence[Target]) -> Reach | None:
     """Try one service from each container; None if there is none that the host itself reaches."""
     target = next((each for each in targets if is_local(each.address)), None)
-    if target is None or not asked or host.root:
+    if target is None or host.root:
         return None
 
     def connects() -> bool:
@@ -105,7 +103,7 @@ def check(facts: Facts) -> Iterator[Finding]:
     if not docker.is_answering:
         return
     if not facts.is_root:
-        yield warn("only root can test from inside a container", "sudo consul-docker-host check")
+        yield needs_root("test from inside a container")
     elif docker.has_stopped:
         yield warn(
             "Docker stopped answering, so no container was tested",
@@ -119,20 +117,27 @@ def check(facts: Facts) -> Iterator[Finding]:
         yield ok("there is no container on a bridge network to test from")
     elif not docker.are_answered:
         yield _cut_off(facts, docker.asked[-1])
-    elif facts.reach and facts.reach.cut_off:
-        yield _unreached(facts.reach)
-    # The item "docker" reports a DNS that is postponed.
-    elif facts.unresolving and not state.DOCKER_DNS_POSTPONED.exists(facts.host):
-        yield _unresolving(facts)
     else:
-        reached = f"; they reach the service {shorten(facts.reach.target.name)}" if facts.reach else ""
-        names = " ".join(container.name for container in docker.asked)
-        yield ok(f"tested from inside: {names}{reached}")
+        yield _check_answered(facts, docker.asked)
 
 
-def _unresolving(facts: Facts) -> Finding:
+def _check_answered(facts: Facts, asked: Sequence[Asked]) -> Finding:
+    """Test a connection to a service, and the containers' own name servers, once our address has answered them."""
+    host, dnsmasq = facts.host, facts.dnsmasq
+    reach = probe_reach(host, asked, facts.published.targets) if facts.published else None
+    if reach and reach.cut_off:
+        return _unreached(reach)
+    # The item "docker" reports a DNS that is postponed.
+    may_resolve = dnsmasq.is_finding and not state.DOCKER_DNS_POSTPONED.exists(host)
+    if may_resolve and (failing := probe_resolving(host, facts.docker, dnsmasq.name)):
+        return _unresolving(facts, failing)
+    reached = f"; they reach the service {shorten(reach.target.name)}" if reach else ""
+    return ok(f"tested from inside: {' '.join(container.name for container in asked)}{reached}")
+
+
+def _unresolving(facts: Facts, failing: Sequence[str]) -> Finding:
     """Docker chooses a container's name servers at each start."""
-    address, names = facts.host.built_in.address, " ".join(facts.unresolving)
+    address, names = facts.host.built_in.address, " ".join(failing)
     engine = "podman" if facts.docker.engine.is_podman else "docker"
     remedy = f"{engine} restart {names}; if that does not help, recreate them with --dns {address}"
     return warn(f"cannot resolve Consul's names, because they do not use {address}: {shorten(names)}", remedy)

@@ -6,19 +6,17 @@ import contextlib
 import re
 from collections.abc import Iterator
 from shlex import quote
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
+from host_program.consul.stored import data
 from host_program.containers import docker_dns, large_logs
+from host_program.health.facts import Facts
 from host_program.health.finding import Finding, warn
-from host_program.health.probes.docker import Engine
 from host_program.settings import Host
 from host_program.system import disks, json_files
 from host_program.system.disks import in_units
 from host_program.system.files import read_text
 from host_program.system.output import Failure
-
-if TYPE_CHECKING:
-    from host_program.health.facts import Facts
 
 _CONTAINERD_FILE = "/etc/containerd/config.toml"
 
@@ -32,13 +30,14 @@ class FullDisk(NamedTuple):
     log: large_logs.Log | None
 
 
-def probe_disk(host: Host, engine: Engine, consul_directory: str) -> tuple[FullDisk, ...]:
+def _find_full_disks(facts: Facts) -> list[FullDisk]:
     """Return each nearly full disk once."""
+    host, engine = facts.host, facts.docker.engine
     data_root = engine.data_root or _configured_data_root(host)
     directories = {
         "Podman" if engine.is_podman and engine.data_root else "Docker": data_root,
         "Docker's images": _containerd_root(host) if engine.has_containerd_store else "",
-        "Consul": consul_directory,
+        "Consul": data.directory(host, facts.consul.effective),
     }
     found: dict[int, FullDisk] = {}
     for user, directory in directories.items():
@@ -49,7 +48,7 @@ def probe_disk(host: Host, engine: Engine, consul_directory: str) -> tuple[FullD
             log = large_logs.find(host, data_root) if directory == data_root and disk.lacks_space else None
             found[disk.device] = FullDisk(disk, disks.mount_point(host.path(directory)), {}, log)
         found[disk.device].users[user] = directory
-    return tuple(found.values())
+    return list(found.values())
 
 
 def _configured_data_root(host: Host) -> str:
@@ -70,7 +69,7 @@ def _containerd_root(host: Host) -> str:
 
 def check(facts: Facts) -> Iterator[Finding]:
     """Yield a line for each such disk. It only warns, because a deploy may be what limits the log."""
-    for each in facts.full_disks:
+    for each in _find_full_disks(facts):
         users = " and ".join(f"{user} ({directory})" for user, directory in each.users.items())
         text = f"the disk of {users} is nearly full: {_free(each)} are free"
         if each.log:

@@ -2,109 +2,26 @@
 
 from __future__ import annotations
 
-import os
 import re
-import socket
 from collections.abc import Iterator
-from functools import partial
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any
 
 from host_program import state
-from host_program.consul import releases
+from host_program.consul import releases, version
 from host_program.consul.config import endpoints
 from host_program.consul.config.effective import BUILT_IN
 from host_program.consul.rendering import recursors
 from host_program.health.checks.reasons import dns_error, restart_unless_watched
+from host_program.health.facts import Facts
 from host_program.health.finding import Finding, broken, ok, starting, stopping, timed_out, warn
-from host_program.health.probes.consul import Agent, dns_port
-from host_program.settings import APPLY, FILE, SET, Host
-from host_program.system import dns_client
-from host_program.system.dns_client import Reply
-from host_program.system.output import Failure, shorten
-from host_program.system.process import run
-from host_program.system.systemd import Unit
-from host_program.system.threads import start_thread
+from host_program.health.probes.consul import dns_port
+from host_program.settings import APPLY, FILE, SET
+from host_program.system.output import shorten
 
-if TYPE_CHECKING:
-    from host_program.health.facts import Facts
-
-# A name without a connection tries again, and logs its failure, more often than this.
-RECENT = "--since=-200s"
-# Consul 2.1 also logs "failed due to ACL change", after which it subscribes again.
-FAILED = re.compile(r'subscribe call failed(?! due).*?[ "]key(?:=|":")([A-Za-z0-9_-]{1,63})\b')
-# The part of Consul that keeps the cached services has no other error than the one above, whatever its key is.
-ERROR = re.compile(r"^(?:\S+ ){0,2}\[ERROR\]\s+agent\.rpcclient\.health: (.*)", re.MULTILINE)
-KNOWN = re.compile("subscribe call failed.* key=")
-NAMES_LIMIT = 16
-# The type, class, time to live and length of a record with an IPv4 address.
-ADDRESS = re.compile(rb"\0\x01\0\x01.{4}\0\x04(.{4})", re.DOTALL)
-IPV4 = re.compile(r"[0-9.]+")
-# These stand for all services that are not in the cache, and for the nodes, whose cache keeps an error for a while.
-NEW_NAMES, NODES = "new names", "nodes"
 # The rights that DNS needs.
 POLICY = "/usr/share/consul-docker-host/policies/dns.hcl"
 # Only this version of dnsmasq removes the records from a truncated answer.
 EMPTIES_TRUNCATED = "2.90"
-
-
-class Cache(NamedTuple):
-    """The services for which DNS differs from the catalogue, and whether the package corrects that by itself.
-
-    ``unknown`` is a recent error of the cache that does not show which names it concerns.
-    """
-
-    stale: tuple[str, ...] = ()
-    is_watched: bool = False
-    unknown: str = ""
-
-
-def probe_cache(host: Host, agent: Agent, unit: Unit, port: int) -> Cache:
-    """Look at an agent with a cache; ``port`` is that of its DNS."""
-    if not (agent.leader and unit.invocation):
-        return Cache()
-    log = run("journalctl", "-q", "-o", "cat", RECENT, "-n", "2000", f"_SYSTEMD_INVOCATION_ID={unit.invocation}").out
-    names = list(dict.fromkeys(reversed(FAILED.findall(log))))[:NAMES_LIMIT]
-    if not names:
-        return Cache(unknown=next((shorten(each) for each in ERROR.findall(log) if not KNOWN.match(each)), ""))
-    from host_program.consul.outage import lookout  # noqa: PLC0415 - a healthy host does not need it
-
-    domain = agent.itself.text("DebugConfig", "DNSDomain")
-    is_stale = partial(_is_stale, host, port, domain)
-    probes = {name: start_thread(partial(is_stale, name)) for name in sorted(names)}
-    probes[NEW_NAMES] = start_thread(partial(is_stale, f"check-{os.urandom(4).hex()}"))
-    probes[NODES] = start_thread(
-        lambda: _is_failure(dns_client.ask(host.built_in.address, port, f"consul.node.{domain}"))
-    )
-    return Cache(tuple(name for name, probe in probes.items() if probe.result()), lookout.is_watched(host))
-
-
-def _is_failure(reply: Reply | None) -> bool:
-    return reply is None or reply.code == dns_client.SERVER_FAILURE
-
-
-def _is_stale(host: Host, port: int, domain: str, name: str) -> bool:
-    """Compare twice, because a service may change between the two requests."""
-    return all(_differs(host, port, domain, name) for _ in range(2))
-
-
-def _differs(host: Host, port: int, domain: str, name: str) -> bool:
-    from host_program.consul.admin.instances import Reader  # noqa: PLC0415
-
-    try:
-        instances = Reader(host, dns_client.SECONDS).named(name)
-    except (Failure, KeyError, TypeError, AttributeError):
-        return False
-    reply = dns_client.ask(host.built_in.address, port, f"{name}.service.{domain}")
-    if reply is None or _is_failure(reply):
-        return True
-    # An instance may have a host name, or an IPv6 address.
-    if not all(IPV4.fullmatch(each.address) for each in instances):
-        return False
-    # An answer by UDP has only some of the instances.
-    answered = {socket.inet_ntoa(each) for each in ADDRESS.findall(reply.packet)}
-    if not answered:
-        return any(each.health == "passing" for each in instances)
-    return not answered <= {each.address for each in instances if each.health != "critical"}
 
 
 def check(facts: Facts) -> Iterator[Finding]:
@@ -217,6 +134,12 @@ def _elsewhere(facts: Facts) -> Finding:
     )
 
 
+def _version(facts: Facts) -> str:
+    """Return the version of the agent or, if ACLs hide it, of its program."""
+    agent = facts.consul.agent
+    return version.of_agent(facts.host) if agent.itself.is_refused else agent.version
+
+
 def nameless(facts: Facts) -> str:
     """Return the remedy if Consul does not answer for its own name."""
     if facts.cache.stale:
@@ -226,7 +149,7 @@ def nameless(facts: Facts) -> str:
     token = next((key for key in ("acl.tokens.dns", "acl.tokens.default") if effective.get(key)), "")
     # A line of the settings file has its effect at the next start.
     is_denied = policy == "deny" or host.values["ACL"] == "deny"
-    if is_denied and not token and not releases.has(facts.consul.version, releases.DNS_TOKEN):
+    if is_denied and not token and not releases.has(_version(facts), releases.DNS_TOKEN):
         return (
             f"{releases.DIFFERENCES[releases.DNS_TOKEN].without}: {releases.upgrade_for(releases.DNS_TOKEN)}; or give"
             f" the anonymous token the rules of {POLICY}, so that every caller of the API may list nodes and services"

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import ipaddress
 from collections.abc import Iterator, Sequence
-from typing import TYPE_CHECKING
 
 from host_program import state
 from host_program.consul.rendering import recursors
@@ -14,12 +13,10 @@ from host_program.dns.dnsmasq_conf import ARGUMENTS, Option, is_within
 from host_program.dns.port53 import ENGINES
 from host_program.health.checks import reasons
 from host_program.health.checks.dns import nameless, settings_of
+from host_program.health.facts import Facts
 from host_program.health.finding import OK, Finding, broken, ok, timed_out, warn
 from host_program.settings import APPLY, FILE, SET, Host
 from host_program.system import systemd
-
-if TYPE_CHECKING:
-    from host_program.health.facts import Facts
 
 # What HAProxy's manual recommends for SRV records.
 LARGE_ANSWER = 8192

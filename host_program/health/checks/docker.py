@@ -4,18 +4,15 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from typing import TYPE_CHECKING
 
 from host_program import state
 from host_program.health import postponed
 from host_program.health.checks import reasons
-from host_program.health.finding import Finding, broken, coded, ok, warn
+from host_program.health.facts import Facts
+from host_program.health.finding import Finding, broken, needs_root, ok, warn
 from host_program.settings import APPLY
 from host_program.system.output import shorten
 from host_program.system.systemd import DOCKER, SNAP_DOCKER, Unit
-
-if TYPE_CHECKING:
-    from host_program.health.facts import Facts
 
 # Debian 11 and 12 have it.
 OLDEST = (20, 10, 0)
@@ -39,7 +36,7 @@ def check(facts: Facts) -> Iterator[Finding]:
     elif docker.is_answering:
         yield _answering(facts)
     elif docker.is_denied:
-        yield warn("only root can check this", "sudo consul-docker-host check")
+        yield needs_root()
     elif docker.answer and (misfit := MISFIT.search(docker.answer.err)):
         version = f" ({shorten(docker.engine.version)})" if docker.engine.version else ""
         yield warn(
@@ -104,7 +101,7 @@ def _without_dns(facts: Facts) -> Finding | None:
     restart = f"systemctl restart {_name(facts.docker_unit)}"
     if facts.docker.is_leading and invocation and invocation == facts.docker_unit.invocation:
         code = postponed.POSTPONED if facts.docker.containers else postponed.DUE
-        return coded(warn(f"{text}: Docker has not been restarted since its file was changed", restart), code)
+        return warn(f"{text}: Docker has not been restarted since its file was changed", restart, code)
     if facts.docker.is_leading or invocation:
         return None
     reason = blocked.reason or "a firewall dropped their queries when Docker was installed"

@@ -2,21 +2,18 @@
 
 from __future__ import annotations
 
-import glob
 import json
 import re
 from collections.abc import Iterator
-from typing import TYPE_CHECKING
 
 from host_program import state
 from host_program.dns.dnsmasq_conf import forwarded_domains, is_within
 from host_program.health import codes
-from host_program.health.finding import Finding, coded, ok, warn
-from host_program.settings import ELSEWHERE, Host
-from host_program.system.files import read_text
-
-if TYPE_CHECKING:
-    from host_program.health.facts import Facts
+from host_program.health.facts import Facts
+from host_program.health.finding import Finding, ok, warn
+from host_program.health.probes.names import has_variable
+from host_program.settings import APPLY, Host
+from host_program.system.files import matching, read_text
 
 OURS = "/etc/profile.d/consul-docker-host.sh"
 SHELL_FILES = ("/etc/environment", "/etc/profile", "/etc/profile.d/*.sh")
@@ -27,11 +24,12 @@ PROXY = re.compile(r"^[^#\n]*\b(?:http_proxy|HTTP_PROXY|all_proxy|ALL_PROXY)=[\"
 EXCEPTION = re.compile(r"\bno_proxy=(.*)", re.IGNORECASE)
 FILE_LIMIT = 65536
 ENVIRONMENT = "/etc/environment"
+IS_SET = ok(f"CONSUL_HTTP_ADDR is set in {ENVIRONMENT}")
 
 
 def probe_proxies(host: Host) -> tuple[str, ...]:
     """Return the paths of the files, in the order in which they are read."""
-    paths = _paths(host, (*SHELL_FILES, *SYSTEMD_FILES, *DOCKER_FILES))
+    paths = matching(host, *SHELL_FILES, *SYSTEMD_FILES, *DOCKER_FILES)
     # Our own file adds the exceptions to those of the files that a login shell reads before it.
     later = [path for path in paths if path > OURS or not path.startswith("/etc/profile")]
     return tuple(path for path in later if missing_in(host, path))
@@ -42,12 +40,6 @@ def missing_in(host: Host, path: str) -> list[str]:
     text = read_text(host.path(path), FILE_LIMIT)
     lists = _docker_exceptions(text) if path.endswith(".json") else _variable_exceptions(text)
     return [item for item in _exempt(host) if not all(_covers(each, item) for each in lists)]
-
-
-def _paths(host: Host, patterns: tuple[str, ...]) -> list[str]:
-    return [
-        path[len(host.root) :] for pattern in patterns for path in sorted(glob.glob(glob.escape(host.root) + pattern))
-    ]
 
 
 def _exempt(host: Host) -> list[str]:
@@ -83,29 +75,34 @@ def _docker_exceptions(text: str) -> list[str]:
 
 def check(facts: Facts) -> Iterator[Finding]:
     """Check /etc/environment, unless the build switched it off, and the proxies that would get Consul's requests."""
-    address = facts.host.built_in.address
-    obstacle = read_text(facts.host.path(ELSEWHERE), 1000).strip()
+    host = facts.host
+    variable = _check_variable(facts) if host.built_in.environment else None
+    proxies = [_proxy_warning(host, path) for path in probe_proxies(host)]
+    if variable and not (variable is IS_SET and proxies):
+        yield variable
+    yield from proxies
+
+
+def _check_variable(facts: Facts) -> Finding:
+    obstacle = read_text(facts.host.path(state.API_ELSEWHERE), 1000).strip()
+    if has_variable(facts.host):
+        is_wrong = facts.consul.is_moved and not obstacle
+        return (
+            warn(f"CONSUL_HTTP_ADDR in {ENVIRONMENT} is from before Consul's API moved", APPLY) if is_wrong else IS_SET
+        )
     is_over = obstacle.startswith("Consul") and facts.consul.agent.is_at_ours and not facts.consul.is_moved
-    is_wrong = facts.host.built_in.environment and facts.consul.is_moved and not obstacle
-    if facts.host.built_in.environment and not facts.has_variable and obstacle and not is_over:
-        yield ok(f"CONSUL_HTTP_ADDR is not set in {ENVIRONMENT}: {obstacle}")
-    elif facts.host.built_in.environment and not facts.has_variable:
-        yield warn("CONSUL_HTTP_ADDR is missing in /etc/environment", "consul-docker-host apply")
-    elif is_wrong:
-        yield warn(f"CONSUL_HTTP_ADDR in {ENVIRONMENT} is from before Consul's API moved", "consul-docker-host apply")
-    for path in facts.proxies:
-        missing = missing_in(facts.host, path)
-        yield coded(_proxy_warning(facts, path, missing), "" if address in missing else codes.PROXY_GETS_NAMES)
-    if facts.host.built_in.environment and facts.has_variable and not facts.proxies and not is_wrong:
-        yield ok("CONSUL_HTTP_ADDR is set in /etc/environment")
+    if obstacle and not is_over:
+        return ok(f"CONSUL_HTTP_ADDR is not set in {ENVIRONMENT}: {obstacle}")
+    return warn(f"CONSUL_HTTP_ADDR is missing in {ENVIRONMENT}", APPLY)
 
 
-def _proxy_warning(facts: Facts, path: str, missing: list[str]) -> Finding:
+def _proxy_warning(host: Host, path: str) -> Finding:
+    missing = missing_in(host, path)
     text = f"{path} sets a proxy, which also gets the requests for {' and '.join(missing)}"
-    listed = ",".join(missing)
-    if path == ENVIRONMENT and facts.host.built_in.environment:
-        return warn(text, "consul-docker-host apply")
+    listed, code = ",".join(missing), "" if host.built_in.address in missing else codes.PROXY_GETS_NAMES
+    if path == ENVIRONMENT and host.built_in.environment:
+        return warn(text, APPLY, code)
     if path.endswith(".json"):
-        return warn(f"{text} of new containers", f'add "{listed}" to noProxy in {path}')
+        return warn(f"{text} of new containers", f'add "{listed}" to noProxy in {path}', code)
     also = ", then: systemctl daemon-reexec" if path.startswith("/etc/systemd") else ""
-    return warn(text, f"add {listed} to no_proxy in {path}{also}")
+    return warn(text, f"add {listed} to no_proxy in {path}{also}", code)

@@ -4,16 +4,13 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from typing import TYPE_CHECKING
 
 from host_program.consul.private_network import PRIVATE
 from host_program.containers import docker_bind
+from host_program.health.facts import Facts
 from host_program.health.finding import Finding, ok, warn
 from host_program.settings import SET
 from host_program.system.output import shorten
-
-if TYPE_CHECKING:
-    from host_program.health.facts import Facts
 
 # A published port, or a range, as `docker ps` prints it.
 BINDING = re.compile(r"(?:^| )\[?([0-9a-f.:]+?)\]?:([0-9]+)(?:-([0-9]+))?->[0-9-]+/(\w+)")

@@ -3,16 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import TYPE_CHECKING
 
 from host_program.health.checks.reasons import with_complaint
-from host_program.health.finding import Finding, broken, ok, starting, warn
+from host_program.health.facts import Facts
+from host_program.health.finding import Finding, broken, needs_root, ok, starting, warn
 from host_program.health.probes.network import Guard
 from host_program.settings import FILE, SET, Host
 from host_program.system import systemd
-
-if TYPE_CHECKING:
-    from host_program.health.facts import Facts
 
 RESTART = "systemctl restart consul-docker-host-guard"
 # What a part of the table that is missing leaves open, and to whom.
@@ -44,7 +41,7 @@ def check(facts: Facts) -> Iterator[Finding]:
     if not facts.host.built_in.guard:
         yield warn("disabled: anyone who can reach this host can use Consul and DNS", "build with guard.enabled = true")
     elif guard is None:
-        yield warn("only root can check this", "sudo consul-docker-host check")
+        yield needs_root()
     elif not guard.has_nft:
         reason = f"nft is not installed: {address} is reachable from the network"
         yield broken(reason, f"install nftables, then: {RESTART}")

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import TYPE_CHECKING
 
 from host_program.consul import admission
 from host_program.consul.config.effective import Effective
@@ -11,14 +10,13 @@ from host_program.consul.config.redact import without_secrets
 from host_program.consul.stored import data
 from host_program.health.checks import consul, reasons
 from host_program.health.checks.servers import counted
+from host_program.health.facts import Facts
 from host_program.health.finding import STARTING, Finding, broken, ok, starting, warn
 from host_program.health.probes import join
 from host_program.health.probes.consul import is_server
 from host_program.health.probes.join import JoinError
+from host_program.health.probes.journal import JOIN
 from host_program.settings import SET, UNSET, Host
-
-if TYPE_CHECKING:
-    from host_program.health.facts import Facts
 
 # A server that waits for others cannot know whether they are late or do not exist.
 FORMING_SECONDS = 300
@@ -82,7 +80,7 @@ def _unfinished(facts: Facts) -> Finding | None:
     if facts.consul.agent.leader:
         remedy = f"to stay in it: {SET} JOIN_TOKEN_FILE= JOIN_TOKEN_COMMAND=; else: consul-docker-host leave"
         return warn("a join token is configured, but this host is in another cluster", remedy)
-    unit, error = facts.unit(join.SERVICE), facts.complaints.get(join.SERVICE)
+    unit, error = facts.unit(JOIN), facts.complaints.get(JOIN)
     if unit.is_live and not error:
         return starting("is joining with its token")
     if error:

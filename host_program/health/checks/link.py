@@ -3,12 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import TYPE_CHECKING
 
+from host_program.health.facts import Facts
 from host_program.health.finding import Finding, broken, ok
-
-if TYPE_CHECKING:
-    from host_program.health.facts import Facts
 
 
 def check(facts: Facts) -> Iterator[Finding]:

@@ -3,14 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import TYPE_CHECKING
 
 from host_program.consul.admin import maintenance
+from host_program.health.facts import Facts
 from host_program.health.finding import Finding, warn
 from host_program.system.output import PROGRAM, shorten
-
-if TYPE_CHECKING:
-    from host_program.health.facts import Facts
 
 
 def check(facts: Facts) -> Iterator[Finding]:

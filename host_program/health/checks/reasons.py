@@ -2,17 +2,13 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
+from host_program.health.facts import Facts
 from host_program.health.finding import Finding, broken, starting, stopping
-from host_program.health.probes.outage import Outage
 from host_program.health.probes.ports import Holder
+from host_program.health.probes.servers import Outage
 from host_program.settings import APPLY, Host
 from host_program.system.dns_client import ERROR_NAMES, Reply
 from host_program.system.systemd import Unit
-
-if TYPE_CHECKING:
-    from host_program.health.facts import Facts
 
 TAKE = "consul-docker-host join -"
 RESOLVED = "set DNSStubListenerExtra= in resolved.conf to the addresses that it serves, without {address}"

@@ -3,16 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import TYPE_CHECKING
 
 from host_program.dns.mode import Mode, Owner
 from host_program.health import postponed
+from host_program.health.facts import Facts
 from host_program.health.finding import Finding, ok, warn
 from host_program.health.probes import names
 from host_program.settings import APPLY, SET
-
-if TYPE_CHECKING:
-    from host_program.health.facts import Facts
 
 # How a program that insists on its own resolv.conf leaves it to the host. Its server goes on answering for its names.
 INSISTING = {

@@ -3,16 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import TYPE_CHECKING
 
 from host_program.consul import releases
 from host_program.consul.quorum import HAD_THREE
+from host_program.health.facts import Facts
 from host_program.health.finding import Finding, ok, warn
 from host_program.health.probes.servers import Servers
 from host_program.settings import SET
-
-if TYPE_CHECKING:
-    from host_program.health.facts import Facts
 
 
 def check(facts: Facts) -> Iterator[Finding]:

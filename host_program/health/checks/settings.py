@@ -4,70 +4,63 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterator
-from typing import TYPE_CHECKING, NamedTuple
 
 from host_program.consul import secret_files
 from host_program.consul.config.effective import KEYS, assignment
 from host_program.health import codes, unfit_settings
-from host_program.health.finding import Finding, broken, coded, ok, warn
+from host_program.health.facts import Facts
+from host_program.health.finding import Finding, broken, needs_root, ok, warn
 from host_program.health.probes import unapplied
 from host_program.settings import APPLY, FILE, SET, UNSET, WRONG, Host, Problem, protections
 from host_program.system.output import shorten
-
-if TYPE_CHECKING:
-    from host_program.health.facts import Facts
 
 # The generator's drop-in, which has our directories; it has no effect on a drop-in with a later name.
 GENERATED = "zz-consul-docker-host.conf"
 UNPROTECTED = "Consul keeps its last good protections, and does not start after a reboot"
 
 
-class SettingsFile(NamedTuple):
-    """Whether this user can read the settings, all mistakes in them, and those that cost Consul a protection."""
+def find_problems(host: Host, *, is_root: bool) -> dict[Problem, str]:
+    """Return each mistake, with the protecting key that Consul lacks because of it, if there is one.
 
-    is_readable: bool
-    problems: tuple[Problem, ...]
-    unprotected: tuple[tuple[str, Problem], ...] = ()
-    unapplied: tuple[str, ...] = ()
-
-
-def probe_settings(host: Host, *, is_root: bool) -> SettingsFile:
-    """Look at the settings and, as root, at the secrets that they name: other users cannot enter their directories."""
-    path = host.path(FILE)
-    in_line = secret_files.line_problem(host)
-    problems = [*host.problems, *([in_line] if in_line else [])]
-    unprotected = list(host.unprotected)
+    Only root looks at the secrets that the settings name: other users cannot enter their directories.
+    """
+    problems = {problem: "" for problem in (*host.problems, secret_files.line_problem(host)) if problem}
+    problems.update((problem, key) for key, problem in host.unprotected)
     # A wrong line is a problem already.
     for key in (key for key in host.built_in.secrets if is_root and host.values[key] != WRONG):
-        fault, warning = secret_files.file_fault(host, key), secret_files.file_warning(host, key)
-        problems += [host.problem(key, reason) for reason in (fault, warning) if reason]
-        if fault and key in protections.KEYS:
-            unprotected.append((key, host.problem(key, fault)))
+        if fault := secret_files.file_fault(host, key):
+            problems[host.problem(key, fault)] = key if key in protections.KEYS else ""
+        if warning := secret_files.file_warning(host, key):
+            problems[host.problem(key, warning)] = ""
     if is_root and (tls := secret_files.tls_problem(host)):
-        problems.append(tls)
-        unprotected.append((tls.key, tls))
-    is_readable = not os.path.exists(path) or os.access(path, os.R_OK)
-    return SettingsFile(is_readable, tuple(problems), tuple(unprotected), unapplied.keys(host))
+        problems[tls] = tls.key
+    return problems
 
 
 def check(facts: Facts) -> Iterator[Finding]:
     """Check the lines; a wrong one is a warning, unless Consul would lack a protection without it."""
-    if not facts.settings_file.is_readable:
-        yield warn(f"only root can read {FILE}", "sudo consul-docker-host check")
+    host = facts.host
+    if os.path.exists(host.path(FILE)) and not os.access(host.path(FILE), os.R_OK):
+        yield needs_root(f"read {FILE}")
         return
-    unfit = [coded(warn(*each), codes.UNFIT_SETTING) for each in unfit_settings.find(facts.host)]
-    yield from unfit
-    if not facts.settings_file.problems:
-        without_effect = _without_effect(facts) or _without_role(facts)
-        warnings = [without_effect] if without_effect else list(_outranked(facts))
-        if not warnings and (keys := facts.settings_file.unapplied):
-            warnings = [warn(f"changed, but not applied yet: {' '.join(keys)}", APPLY)]
-        yield from warnings if warnings or unfit else [ok(f"{FILE} is valid")]
-    unprotected = {problem: key for key, problem in facts.settings_file.unprotected}
-    for problem in facts.settings_file.problems:
-        key = unprotected.get(problem)
-        text, remedy = shorten(str(problem)), _remedy(facts, problem, key or "")
-        yield broken(f"{text}; {UNPROTECTED}", remedy) if key else warn(text, remedy)
+    findings = [warn(each.reason, each.remedy, codes.UNFIT_SETTING) for each in unfit_settings.find(host)]
+    problems = find_problems(host, is_root=facts.is_root)
+    for problem, key in problems.items():
+        text, remedy = shorten(str(problem)), _remedy(facts, problem, key)
+        findings.append(broken(f"{text}; {UNPROTECTED}", remedy) if key else warn(text, remedy))
+    if not problems:
+        findings += _check_effect(facts)
+    yield from findings or [ok(f"{FILE} is valid")]
+
+
+def _check_effect(facts: Facts) -> list[Finding]:
+    """Return why valid lines have no effect, or none yet."""
+    if finding := _without_effect(facts) or _without_role(facts):
+        return [finding]
+    if overridden := list(_overridden(facts)):
+        return overridden
+    keys = unapplied.keys(facts.host)
+    return [warn(f"changed, but not applied yet: {' '.join(keys)}", APPLY)] if keys else []
 
 
 def _remedy(facts: Facts, problem: Problem, intended: str) -> str:
@@ -123,7 +116,7 @@ def _without_effect(facts: Facts) -> Finding | None:
     return warn(f"has no effect on Consul: the command in {command.place} does not read it", again)
 
 
-def _outranked(facts: Facts) -> Iterator[Finding]:
+def _overridden(facts: Facts) -> Iterator[Finding]:
     """Yield a finding for each line whose value a flag of Consul's command replaces, because flags come last."""
     host, config = facts.host, facts.consul.effective.config
     command = config.command

@@ -4,19 +4,16 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from host_program import overlay, state
+from host_program.health.facts import Facts
 from host_program.health.finding import Finding, broken
 from host_program.settings import Host
-from host_program.system import systemd
 from host_program.system.files import matching, read_text
 from host_program.system.output import PROGRAM, shorten
 from host_program.system.process import run
 from host_program.system.systemd import Unit
-
-if TYPE_CHECKING:
-    from host_program.health.facts import Facts
 
 # A unit's file, or a file in the directory of its drop-ins.
 UNIT_FILE = re.compile(r"^\S+ \S+ (\S*/systemd/system/([^/\n]+\.[a-z]+?)(?:\.d/[^/\n]+\.conf)?)$", re.MULTILINE)
@@ -34,16 +31,17 @@ class Failed(NamedTuple):
 
 def show_units(host: Host) -> list[Unit]:
     """Return the overlay's units, and the one that loads a disk image's containers."""
-    names = sorted({name.replace("@.", "@*.") for name in _names(host) if not overlay.LEFT_OUT.fullmatch(name)})
+    names = {name for name in _names(host) if not overlay.LEFT_OUT.fullmatch(name)}
     if matching(host, f"{state.PRELOAD}/*"):
-        names.append(f"{PROGRAM}-preload.service")
-    return list(systemd.show(*names).values()) if names else []
+        names.add(f"{PROGRAM}-preload.service")
+    return overlay.show_units(names)
 
 
 def probe_units(host: Host) -> tuple[Failed, ...]:
     """Return those of these units that do not work."""
     units = show_units(host)
-    wanted = set(_wanted_by_target(host)) if units else set()
+    # A service may well want a unit that only some hosts have, so only those of a target count.
+    wanted = {each for path, name in _files(host) if name.endswith(".target") for each in _started_by(host, path)}
     return tuple(
         Failed(unit, _log(unit.name))
         for unit in units
@@ -56,7 +54,7 @@ def _files(host: Host) -> list[tuple[str, str]]:
 
 
 def _started_by(host: Host, path: str) -> list[str]:
-    return " ".join(overlay.STARTED.findall(read_text(host.path(path)))).replace("\\", " ").split()
+    return overlay.find_started(read_text(host.path(path)))
 
 
 def _names(host: Host) -> Iterator[str]:
@@ -65,13 +63,6 @@ def _names(host: Host) -> Iterator[str]:
         yield from _started_by(host, path)
         if name.endswith((".timer", ".path", ".socket")):
             yield f"{name.rpartition('.')[0]}.service"
-
-
-def _wanted_by_target(host: Host) -> Iterator[str]:
-    """Yield the units that a target's drop-in names; a service may well want one that only some hosts have."""
-    for path, name in _files(host):
-        if name.endswith(".target"):
-            yield from _started_by(host, path)
 
 
 def _log(unit: str) -> str:
@@ -96,7 +87,7 @@ def describe(failed: Failed) -> str:
 
 def check(facts: Facts) -> Iterator[Finding]:
     """Yield a line for each such unit."""
-    for failed in facts.failed_units:
+    for failed in probe_units(facts.host):
         name = failed.unit.name
         remedy = f"journalctl -u {name}; after a fix: systemctl reset-failed {name} && systemctl start {name}"
         if failed.unit.is_missing:

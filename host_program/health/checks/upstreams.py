@@ -3,21 +3,18 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import TYPE_CHECKING
 
 from host_program import state
 from host_program.dns import dnsmasq_conf, resolv_conf
 from host_program.dns.dnsmasq_conf import ARGUMENTS
 from host_program.dns.port53 import is_loopback
+from host_program.health.facts import Facts
 from host_program.health.finding import Finding, broken, ok, warn
 from host_program.health.probes import names
 from host_program.settings import APPLY, SET
 from host_program.system.dns_client import ERROR_NAMES, REFUSED
 from host_program.system.files import read_text
 from host_program.system.sockets import EVERY_IPV4
-
-if TYPE_CHECKING:
-    from host_program.health.facts import Facts
 
 NAME_OTHERS = f"{SET} UPSTREAMS=ADDRESSES (the servers of your network)"
 

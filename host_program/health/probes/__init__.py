@@ -1,1 +1,1 @@
-"""The probes whose results several items of `check` need. An item's own probe is in its module."""
+"""Observe the host for `check` and `plan`. A quick probe that only one item needs is in the module of that item."""

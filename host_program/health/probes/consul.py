@@ -8,9 +8,9 @@ import time
 from typing import NamedTuple
 
 from host_program import state
-from host_program.consul import account, api, discovery, private_api, releases, running, version
+from host_program.consul import account, api, discovery, private_api, running
 from host_program.consul.api import Answer
-from host_program.consul.config import agent_config, effective, endpoints
+from host_program.consul.config import agent_config, endpoints
 from host_program.consul.config.effective import Effective
 from host_program.consul.config.endpoints import Endpoint
 from host_program.consul.config.unit import PACKAGED_UNIT
@@ -18,11 +18,10 @@ from host_program.consul.rendering import domains, upstream_fallback
 from host_program.consul.rendering.layers import DNSMASQ_PORT
 from host_program.consul.restarting import outdated
 from host_program.consul.restarting.validation import validate
-from host_program.consul.stored import data
-from host_program.health.probes import join
+from host_program.health.probes import join, journal
 from host_program.health.probes.join import JoinError
 from host_program.settings import Host
-from host_program.system import dns_client, docker, json_files, process_table
+from host_program.system import dns_client, json_files, process_table
 from host_program.system.dns_client import Reply
 from host_program.system.files import read_text
 from host_program.system.http import Address, Secure
@@ -50,7 +49,7 @@ class Agent(NamedTuple):
 
     itself: Answer
     leader: str
-    services: tuple[tuple[str, str, str], ...]
+    services: tuple[Answer, ...]
     place: Address | None = None
     stranger: str = ""
 
@@ -122,34 +121,31 @@ class Agent(NamedTuple):
         """Where it answered, for people."""
         return discovery.shown(self.place) if self.place else ""
 
+    def ask_list(self, host: Host, path: str) -> list[Answer]:
+        """Return the objects with which it answers, in a list or by their IDs; none without an answer."""
+        value = api.ask(host, path, at=self.place).value
+        entries = value.values() if isinstance(value, dict) else value if isinstance(value, list) else ()
+        return [Answer(api.OK, each) for each in entries if isinstance(each, dict)]
+
 
 class Consul(NamedTuple):
     """The agent, and the reasons why it does not start.
 
     ``reply`` is its DNS's answer for its own name, and ``other_reply`` the one at ``dns`` if that is not our address.
-    ``wanted_file`` is the file without which systemd skips its unit. ``invalid`` is the mistake in its files.
-    ``has_image`` is whether Docker has the image of an agent that runs in a container (None: not asked).
-    ``join_error`` is why it has not joined. ``effective`` is the configuration with which it starts, and ``http`` and
-    ``dns`` are where it then listens. ``waiting`` is why a restart of it waits. ``foreign`` are agents that another
-    unit, or a container that is not ours, runs in the host's network. ``has_site_names`` is whether other servers than
-    the agent answer Consul's names. ``is_private`` is whether its configuration keeps the API from plain HTTP, and
-    ``is_moved`` whether the rendering has noted that the API is not at the usual port. ``lost_address`` is the
-    address that it advertises although the host no longer has it, ``is_replaced`` whether another program than the
-    running one is installed, and ``unsigned`` why a client of auto_encrypt has no certificate yet.
-    ``lacks_gates_right`` is whether its token may not read the feature gates, which its series watches. ``version``
-    is that of the agent or, if ACLs hide it, of its program. ``unknown_fields`` are missing from its description of
-    itself, perhaps because its files have changed since its start (``is_edited``). ``unknown_files`` are those of
-    its data directory with an unknown format.
+    ``invalid`` is the mistake in its files, and ``join_error`` why it has not joined. ``effective`` is the
+    configuration with which it starts, and ``http`` and ``dns`` are where it then listens. ``waiting`` is why a restart
+    of it waits. ``foreign`` are agents that another unit, or a container that is not ours, runs in the host's network.
+    ``has_site_names`` is whether other servers than the agent answer Consul's names. ``is_private`` is whether its
+    configuration keeps the API from plain HTTP, and ``is_moved`` whether the rendering has noted that the API is not at
+    the usual port. ``lost_address`` is the address that it advertises although the host no longer has it, and
+    ``unsigned`` why a client of auto_encrypt has no certificate yet.
     """
 
     agent: Agent
     has_command: bool
-    is_running: bool
     reply: Reply | None
     other_reply: Reply | None
-    wanted_file: str
     invalid: str
-    has_image: bool | None
     join_error: JoinError | None
     effective: Effective
     http: Endpoint
@@ -160,13 +156,7 @@ class Consul(NamedTuple):
     is_private: bool = False
     is_moved: bool = False
     lost_address: str = ""
-    is_replaced: bool = False
     unsigned: JoinError | None = None
-    lacks_gates_right: bool = False
-    version: str = ""
-    unknown_fields: tuple[str, ...] = ()
-    is_edited: bool = False
-    unknown_files: tuple[str, ...] = ()
 
     @property
     def is_served(self) -> bool:
@@ -185,43 +175,34 @@ class Consul(NamedTuple):
         return bool(self.waiting or self.foreign)
 
 
-def own_name(host: Host, agent: Agent, effective_config: Effective) -> str:
+def own_name(host: Host, agent: Agent, config: Effective) -> str:
     """Return the name under which Consul knows its own servers: in the running agent's domain, or else the next one."""
     domain = agent.itself.text("DebugConfig", "DNSDomain").strip(".")
-    return f"consul.service.{domain or domains.domain(host, effective_config)}"
+    return f"consul.service.{domain or domains.domain(host, config)}"
 
 
-def is_server(host: Host, agent: Agent, effective_config: Effective) -> bool:
+def is_server(host: Host, agent: Agent, config: Effective) -> bool:
     """Return whether the running agent is a server, or else the next one; only root can read our layers."""
     if agent.is_server is not None:
         return agent.is_server
-    return bool(effective_config.get("server") or (host.member and host.member.is_server))
+    return bool(config.get("server") or (host.member and host.member.is_server))
 
 
-def ask_agent(host: Host, http: Endpoint, config: Effective | None = None) -> Agent:
+def ask_agent(host: Host, http: Endpoint, config: Effective) -> Agent:
     """Ask the agent about itself and, if it answers, about leader and services: at our address, or where it listens."""
-    place, itself = api.locate(host, config or effective.read(host))
+    place, itself = api.locate(host, config)
     # The search may have asked other programs, and an earlier check other paths.
     api.unusable.pop(host.root, None)
     elsewhere = None if place == (host.built_in.address, host.built_in.http_port) else place
-    if itself.is_ok or itself.is_refused:
-        return Agent(itself, api.ask(host, "status/leader", at=place).text(), _services(host, place), elsewhere)
-    return Agent(itself, "", (), elsewhere, account.stranger(host) if has_usual_port(host, http) else "")
+    if not (itself.is_ok or itself.is_refused):
+        return Agent(itself, "", (), elsewhere, account.stranger(host) if has_usual_port(host, http) else "")
+    agent = Agent(itself, api.ask(host, "status/leader", at=place).text(), (), place)
+    return agent._replace(services=tuple(agent.ask_list(host, "agent/services")), place=elsewhere)
 
 
 def has_usual_port(host: Host, http: Endpoint) -> bool:
     """Return whether Consul needs the usual port of the API; if not, any program may have it."""
     return http.has_tcp and http.port == host.built_in.http_port
-
-
-def _services(host: Host, at: Address | None) -> tuple[tuple[str, str, str], ...]:
-    value = api.ask(host, "agent/services", at=at).value
-    services = value.values() if isinstance(value, dict) else ()
-    return tuple(
-        (str(each.get("ID", "")), str(each.get("Service", "")), str(each.get("Address") or ""))
-        for each in services
-        if isinstance(each, dict)
-    )
 
 
 def dns_port(host: Host, endpoint: Endpoint) -> int:
@@ -231,7 +212,7 @@ def dns_port(host: Host, endpoint: Endpoint) -> int:
 
 def ask_names(host: Host, name: str, agent: Agent, unit: Unit, endpoint: Endpoint) -> Reply | None:
     """Ask Consul's DNS for Consul, unless its API does not answer and its unit is stopped, to save the wait."""
-    if not agent.advertised and not is_running(unit):
+    if not agent.advertised and not is_process_running(unit):
         return None
     if endpoint.port == DNSMASQ_PORT and not endpoint.serves(host.built_in.address, endpoint.port):
         # dnsmasq would answer in Consul's place.
@@ -247,7 +228,7 @@ def ask_names_elsewhere(name: str, agent: Agent, endpoint: Endpoint, *, ours: st
     return None
 
 
-def is_running(unit: Unit) -> bool:
+def is_process_running(unit: Unit) -> bool:
     """Return whether Consul runs, by its unit or, without systemd, by its process."""
     return unit.is_live if unit.is_known else run("pidof", "consul").is_ok
 
@@ -259,55 +240,34 @@ def probe_consul(
     replies: tuple[Reply | None, Reply | None],
     unit: Unit,
     is_root: bool,
-    effective_config: Effective,
+    config: Effective,
 ) -> Consul:
     """Find out why the agent does not start, or would not restart, as far as its answers give a reason to look."""
     is_packaged = host.built_in.consul_unit == PACKAGED_UNIT
     has_command = not is_packaged or have("consul")
     is_silent = not agent.advertised
-    may_validate = is_root and is_packaged and has_command and (is_silent or is_changed(host, effective_config))
-    is_waiting = is_silent and not is_packaged and unit.is_running
+    may_validate = is_root and is_packaged and has_command and (is_silent or _is_changed(host, config))
     foreign = foreign_agents(host, process_table.agents(host))
-    may_be_unsigned = not agent.is_answering and unit.is_live and bool(effective_config.get("auto_encrypt.tls"))
+    may_be_unsigned = not agent.is_answering and unit.is_live and bool(config.get("auto_encrypt.tls"))
     join_error = join.probe_join(unit) if not is_silent and not agent.leader else None
-    unknown_fields = () if is_silent else tuple(running.unknown(agent.itself.value))
     return Consul(
         agent=agent,
         has_command=has_command,
-        is_running=is_running(unit) if is_silent else True,
         reply=replies[0],
         other_reply=replies[1],
-        wanted_file=_wanted_file(host, unit) if is_silent and unit.is_stopped else "",
-        invalid=_invalid(host, effective_config) if may_validate else "",
-        has_image=docker.has_image(host.values["CONSUL_IMAGE"], seconds=4) if is_waiting else None,
+        invalid=_invalid(host, config) if may_validate else "",
         join_error=join_error if host.root else join.confirm(join_error),
-        effective=effective_config,
-        http=endpoints.http(host, effective_config),
-        dns=endpoints.dns(host, effective_config),
+        effective=config,
+        http=endpoints.http(host, config),
+        dns=endpoints.dns(host, config),
         waiting=_waiting(host, unit),
         foreign=foreign,
         has_site_names=upstream_fallback.are_used(host),
-        is_private=private_api.is_kept(host, effective_config.theirs) and (unit.is_live or not foreign),
+        is_private=private_api.is_kept(host, config.theirs) and (unit.is_live or not foreign),
         is_moved=state.API_MOVED.exists(host),
         lost_address=outdated.other_address(host, agent.itself),
-        is_replaced=not is_silent and outdated.is_replaced(host),
-        unsigned=join.parse_unsigned(join.read_log(unit)) if may_be_unsigned else None,
-        lacks_gates_right=is_root and _lacks_gates_right(host, agent),
-        version=version.of_agent(host) if agent.itself.is_refused else agent.version,
-        unknown_fields=unknown_fields,
-        is_edited=bool(unknown_fields) and running.is_edited(host),
-        unknown_files=tuple(data.find_unknown_formats(host, place))
-        if (place := data.directory(host, effective_config))
-        else (),
+        unsigned=join.parse_unsigned(journal.read_log(unit)) if may_be_unsigned else None,
     )
-
-
-def _lacks_gates_right(host: Host, agent: Agent) -> bool:
-    is_watching = agent.is_server is False and agent.version and releases.has(agent.version, releases.GATES_RIGHT)
-    if not (is_watching and agent.leader and host.values["AGENT_TOKEN_FILE"]):
-        return False
-    # This endpoint needs the same right, and every series has it.
-    return api.ask(host, "operator/raft/configuration?stale", at=agent.place).is_refused
 
 
 def foreign_agents(host: Host, agents: list[Process]) -> tuple[Process, ...]:
@@ -325,27 +285,16 @@ def _waiting(host: Host, unit: Unit) -> str:
     return "" if is_over else shorten(read_text(path, 1000))
 
 
-def is_changed(host: Host, effective_config: Effective) -> bool:
+def _is_changed(host: Host, config: Effective) -> bool:
     """Return whether a file that Consul reads at its start is newer than its start."""
     started = running.changed_at(host.path(state.CONSUL_STARTED))
-    files = running.config_files(host, (*agent_config.paths(effective_config.theirs), state.CONSUL_ABOVE))
+    files = running.config_files(host, (*agent_config.paths(config.theirs), state.CONSUL_ABOVE))
     return not started or any(running.changed_at(path) > started for path in files[:FILES_LIMIT])
 
 
-def _wanted_file(host: Host, unit: Unit) -> str:
-    """Return the file without which systemd silently skips the unit; empty if it exists."""
-    condition = re.search(r"^ConditionFileNotEmpty=(/\S+)$", run("systemctl", "cat", unit.name).out, re.MULTILINE)
-    if not condition:
-        return ""
-    try:
-        return "" if os.path.getsize(host.path(condition[1])) else condition[1]
-    except OSError:
-        return condition[1]
-
-
-def _invalid(host: Host, effective_config: Effective) -> str:
+def _invalid(host: Host, config: Effective) -> str:
     """Return the mistake in the files that Consul starts with, as found by our parser or as Consul reports it."""
-    theirs = effective_config.theirs
+    theirs = config.theirs
     if theirs.command and theirs.command.problem:
         # Nobody knows what such a line makes of its files.
         return ""
@@ -353,15 +302,15 @@ def _invalid(host: Host, effective_config: Effective) -> str:
     if fault:
         return fault
     flags = theirs.command.flags if theirs.command else []
-    validation = validate(host, "consul", validated(host, effective_config), flags=flags)
+    validation = validate(host, "consul", _validated(host, config), flags=flags)
     # A validation that timed out proves nothing about the files.
     if validation.is_ok or validation.code == TIMED_OUT:
         return ""
     return shorten(NOISE.sub("", validation.out + validation.err))
 
 
-def validated(host: Host, effective_config: Effective) -> list[str]:
+def _validated(host: Host, config: Effective) -> list[str]:
     """Return the paths that Consul reads, in its order: the layer below, the administrator's, and the layer above."""
     layers = {place: [host.path(place)] if os.path.isdir(host.path(place)) else [] for place in agent_config.LAYERS}
-    theirs = [host.path(each) for each in agent_config.paths(effective_config.theirs)]
+    theirs = [host.path(each) for each in agent_config.paths(config.theirs)]
     return [*layers[agent_config.BELOW], *theirs, *layers[agent_config.ABOVE]]

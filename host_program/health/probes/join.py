@@ -7,12 +7,11 @@ import re
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from host_program.health.probes.journal import read_log
 from host_program.system.output import shorten
 from host_program.system.process import run
 from host_program.system.systemd import Unit
 
-SERVICE = "consul-docker-host-join.service"
-LINES = "400"
 METADATA = "169.254.169.254"
 # One record has a line for each server that did not answer.
 LINES_LIMIT = 50
@@ -91,12 +90,6 @@ def confirm(error: JoinError | None) -> JoinError | None:
     from host_program.consul.quorum import is_listening  # noqa: PLC0415 - importing it takes time
 
     return error._replace(cause=ANSWERS) if is_listening(error.target) else error
-
-
-def read_log(unit: Unit) -> str:
-    """Return the end of the journal of the unit's present run; empty if this user may not read it."""
-    field = f"_SYSTEMD_INVOCATION_ID={unit.invocation}" if unit.invocation else f"_SYSTEMD_UNIT={unit.name}"
-    return run("journalctl", "-q", "-o", "cat", "-n", LINES, field).out
 
 
 def parse_unsigned(text: str) -> JoinError | None:

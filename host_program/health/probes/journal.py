@@ -1,11 +1,10 @@
-"""Read the last complaint of each failing unit from the journal."""
+"""Read the journal: the log of a running unit, and the last complaint of each failing one."""
 
 from __future__ import annotations
 
 import re
 
 from host_program.consul.config.redact import without_secrets
-from host_program.health.probes import join
 from host_program.system.output import PROGRAM, shorten
 from host_program.system.process import run
 from host_program.system.systemd import BACKUP, Unit
@@ -13,13 +12,28 @@ from host_program.system.systemd import BACKUP, Unit
 COMPLAINT = re.compile("error|fail|cannot|refuse|denied", re.IGNORECASE)
 # systemd's words if a program was killed, or could not be started; then the program's own lines have no reason.
 _ENDED_OUTSIDE = re.compile(r"OOM killer|Failed at step |code=(killed|dumped)")
+JOIN = "consul-docker-host-join.service"
 # These units run a command of this program, which puts its name before the reason why it fails.
-COMMANDS = (BACKUP, join.SERVICE)
+COMMANDS = (BACKUP, JOIN)
+
+
+def read_log(unit: Unit) -> str:
+    """Return the end of the journal of the unit's present run; empty if this user may not read it."""
+    field = f"_SYSTEMD_INVOCATION_ID={unit.invocation}" if unit.invocation else f"_SYSTEMD_UNIT={unit.name}"
+    return run("journalctl", "-q", "-o", "cat", "-n", "400", field).out
+
+
+def read_recent(unit: Unit, *, seconds: int, lines: int = 400) -> str:
+    """Return what the unit's present run has logged in the last seconds; empty if it does not run."""
+    if not unit.invocation:
+        return ""
+    field = f"_SYSTEMD_INVOCATION_ID={unit.invocation}"
+    return run("journalctl", "-q", "-o", "cat", f"--since=-{seconds}s", "-n", str(lines), field).out
 
 
 def probe_journal(units: dict[str, Unit]) -> dict[str, str]:
     """Return the last complaint of each failing unit that has one."""
-    failing = (name for name, unit in units.items() if unit.is_failing or _is_refused(unit) or name == join.SERVICE)
+    failing = (name for name, unit in units.items() if unit.is_failing or _is_refused(unit) or name == JOIN)
     complaints = {name: _last_complaint(name) for name in failing}
     return {name: complaint for name, complaint in complaints.items() if complaint}
 

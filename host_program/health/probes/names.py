@@ -26,12 +26,13 @@ VARIABLE = re.compile(r"^[ \t]*(?:export[ \t]+)?CONSUL_HTTP_ADDR=", re.MULTILINE
 
 
 class Dnsmasq(NamedTuple):
-    """Whether dnsmasq is installed, its reply for Consul's name, whether it answers, and the mistake in its files.
+    """Whether dnsmasq is installed, its reply for Consul's ``name``, whether it answers, and the mistake in its files.
 
     ``limits`` are the texts why it cannot serve the host itself, by their kinds: see dns/blockers.py.
     """
 
     has_command: bool
+    name: str
     reply: Reply | None
     is_answering: bool
     invalid: str
@@ -93,7 +94,7 @@ def probe_dnsmasq(host: Host, name: str) -> Dnsmasq:
     options = tuple(dnsmasq_conf.read(host))
     invalid = _invalid(host, options) if has_command else ""
     version = dns_client.ask_dnsmasq_for_version(host.built_in.address) if reply else ""
-    return Dnsmasq(has_command, reply, is_answering, invalid, limits(host), options, version)
+    return Dnsmasq(has_command, name, reply, is_answering, invalid, limits(host), options, version)
 
 
 def limits(host: Host) -> dict[str, str]:

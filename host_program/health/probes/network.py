@@ -10,6 +10,7 @@ from host_program.consul import advertise
 from host_program.consul.private_network import INNER
 from host_program.firewall import nft, plan
 from host_program.firewall.port_facts import PortFacts
+from host_program.health.finding import Finding, warn
 from host_program.health.probes import unapplied
 from host_program.settings import LIBRARY, OTHER_LINK, Host, read_built_in
 from host_program.system.process import have, run
@@ -102,3 +103,14 @@ def _plan_applied(host: Host) -> plan.Plan:
     if not made.comparison.is_current and not host.problems and unapplied.keys(host):
         return plan.make(unapplied.applied(host))
     return made
+
+
+def find_conflict(address: str, network: Network) -> Finding | None:
+    """Return a finding if another program of this host uses the address, or a network that has it."""
+    if not network.user:
+        return None
+    effect = "and would have no connections" if "may get it" in network.user else "which may stop working"
+    return warn(
+        f"{address} is used twice: {network.user}, {effect}",
+        "give that network other addresses, or build the package with another link.address",
+    )

@@ -12,7 +12,7 @@ from host_program.applications import edits, unit
 from host_program.containers.registrar import signals
 from host_program.containers.registrar.engine import Event
 from host_program.health.checks import application as item
-from host_program.health.checks import application as probe
+from host_program.health.probes import applications as probe
 from host_program.system.systemd import Unit
 from tests.host.applications.kit import COPY, DATA, SHIPPED, copied
 

@@ -10,7 +10,7 @@ import pytest
 from host_program.applications import left_data, project, storage, unit
 from host_program.applications.compose import StartError
 from host_program.applications.project import Application
-from host_program.health.checks.application import probe_left_data
+from host_program.health.checks.data import probe_left_data
 from host_program.settings import load_host
 from tests.host.applications.kit import COPY, DATA, SHIPPED, VOLUME, ship
 

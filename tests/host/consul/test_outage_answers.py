@@ -11,7 +11,8 @@ import pytest
 from host_program.consul.config import effective
 from host_program.consul.outage import servers
 from host_program.health.checks import consul, joined
-from host_program.health.probes import join, outage
+from host_program.health.probes import join
+from host_program.health.probes.servers import probe_outage
 from host_program.settings import load_host
 from tests.host.cluster.member_kit import as_member, new_host, rendering, write
 
@@ -103,7 +104,7 @@ def test_check_reports_an_unknown_answer(rendered, tmp_path, serve, has_certific
     rendering(write(host, "/etc/consul.d/own.hcl", f"ports {{ server = {port} }}"))
     host = load_host(host.root)
     # Below a prefix, `check` connects to no server.
-    found = outage.probe_outage(host._replace(root=""), effective.read(host))
+    found = probe_outage(host._replace(root=""), effective.read(host))
     agent = SimpleNamespace(known_servers=3)
     facts = SimpleNamespace(host=host, outage=found, consul=SimpleNamespace(agent=agent, join_error=None))
     if has_certificate:

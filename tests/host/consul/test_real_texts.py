@@ -13,8 +13,7 @@ from host_program.cluster import acl, fetch, rotation, snapshot
 from host_program.consul.api import Client
 from host_program.consul.rendering import autojoin
 from host_program.health.checks import consul
-from host_program.health.checks import dns as cache
-from host_program.health.probes import join, node, unlisted
+from host_program.health.probes import cache, join, node
 from host_program.settings import load_host
 from host_program.system import http
 from tests.host.dns_cluster import CLIENT, REMOTE, SERVER, STOCK, make_cluster, wait_until
@@ -131,7 +130,7 @@ def test_the_transaction_before_a_backup_has_its_place_in_the_log(cluster):
 
 def test_a_refused_service_and_a_member_that_misses_a_key(cluster):
     with client(cluster, STOCK, {"agent": ROOT}, services=[{"name": "web"}]) as logged:
-        assert logged(lambda log: unlisted.REFUSAL in log)
+        assert logged(lambda log: node.REFUSAL in log)
     assert rotation.MISSING == deploy.INCOMPLETE
     with pytest.raises(OSError, match=rotation.MISSING):
         cluster.api("operator/keyring", method="GET", token=ROOT)

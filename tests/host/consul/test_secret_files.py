@@ -240,7 +240,7 @@ def test_a_password_in_a_line_that_others_can_read_is_reported(
     host = healthy.host
     host.configure(line)
     (host.root / "etc/default/consul-docker-host").chmod(bits)
-    problems = settings.probe_settings(load_host(str(host.root)), is_root=True).problems
+    problems = settings.find_problems(load_host(str(host.root)), is_root=True)
     told = "/etc/default/consul-docker-host:1: RETRY_JOIN: users other than root can read its password or key"
     assert [str(each).startswith(told) for each in problems] == [True] * is_told
     output = host.script("render", "consul", "--render").stderr

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 
 from host_program.containers.registrar import engine, image
-from host_program.health.checks import registrator
+from host_program.health.probes.published import Published, probe_published
 from host_program.settings import load_host
 from tests.host.conftest import SCRIPTS, FakeHost
 from tests.support.programs.registrator import World, running_world
@@ -62,7 +62,7 @@ def test_what_it_should_have_registered_is_named(
     host: FakeHost, world: World, own_age: float, age: float, port: int, missed: tuple[str, ...]
 ) -> None:
     run(world, container("consul-docker-host-registrator", own_age), container("web", age, port))
-    found = registrator.probe_published(load_host(str(host.root)))
+    found = probe_published(load_host(str(host.root)))
     assert found is not None
     assert found.missed == missed
 
@@ -71,7 +71,7 @@ def test_what_is_in_consul_was_heard_of(host: FakeHost, world: World) -> None:
     run(world, container("consul-docker-host-registrator", OLD), container("web", OLD, 8080))
     ident = f"{os.uname().nodename}:web:80"
     world.services[ident] = {"ID": ident, "Name": "site", "Address": "10.0.0.5", "Port": 8080, "Tags": [], "Meta": {}}
-    assert registrator.probe_published(load_host(str(host.root))) == registrator.Published()
+    assert probe_published(load_host(str(host.root))) == Published()
 
 
 def test_it_is_restarted_once_for_the_same_containers(
@@ -94,5 +94,5 @@ def test_a_silent_docker_proves_nothing(host: FakeHost, monkeypatch: pytest.Monk
     monkeypatch.setattr(engine, "find_socket", lambda _: str(tmp_path / "nothing"))
     monkeypatch.setattr(engine, "is_stopped", lambda _: False)
     loaded = load_host(str(host.root))
-    assert registrator.probe_published(loaded) is None
+    assert probe_published(loaded) is None
     assert image.decide(loaded, []) == 1

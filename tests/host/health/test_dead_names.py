@@ -6,8 +6,8 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 from host_program.health.checks import services
-from host_program.health.checks.application import Seen
 from host_program.health.examination import examine
+from host_program.health.probes.applications import Seen
 from host_program.settings import load_host
 from host_program.system.systemd import Unit
 from tests.host.containers.test_readiness import World

@@ -6,8 +6,8 @@ import pytest
 
 from host_program.firewall.port_facts import PortFacts
 from host_program.health.checks import exposure, worst
-from host_program.health.checks.registrator import Published
 from host_program.health.examination import examine
+from host_program.health.probes.published import Published
 from host_program.settings import load_host
 from tests.host.faults_docker import table
 from tests.host.healthy import DATA, in_process
@@ -41,7 +41,7 @@ def services(healthy, monkeypatch, capsys):
         _, found = examine(load_host(str(healthy.host.root)))
         own = [line for line in found if line.item == "services"]
         assert worst(own) == state
-        return [line.finding for line in own]
+        return [line.finding[:3] for line in own]
 
     return lines
 

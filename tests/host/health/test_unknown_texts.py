@@ -8,8 +8,7 @@ import pytest
 from host_program.cluster import fetch
 from host_program.cluster.join_token import JoinToken
 from host_program.consul import api, quorum
-from host_program.health.checks import dns
-from host_program.health.probes import join
+from host_program.health.probes import cache, join
 from host_program.system.output import Failure
 from tests.host.faults import LOOPING, Fault
 from tests.host.faults_cluster import described, membership
@@ -70,7 +69,7 @@ def test_a_failed_join(log, reason):
     ids=["1.14", "2.1", "2.1 as JSON", "2.1 after a change of ACLs"],
 )
 def test_the_names_that_have_lost_their_server(line, names):
-    assert dns.FAILED.findall(line) == names
+    assert cache.FAILED.findall(line) == names
 
 
 @pytest.mark.parametrize(
