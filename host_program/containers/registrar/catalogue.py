@@ -144,9 +144,7 @@ class Catalogue:
         """Return whether there is no token where one is required: the agent then shows an empty list, not a refusal."""
         return not self._token and ask(self.host, "agent/self", token="", seconds=SECONDS, at=self._place).is_refused
 
-    def make_equal(
-        self, wanted: dict[str, Service], unknown: dict[str, str], *, may_remove: bool = True
-    ) -> dict[str, str]:
+    def make_equal(self, wanted: dict[str, Service], unknown: dict[str, str], *, may_remove: bool) -> dict[str, str]:
         """Register, correct and deregister what differs; return what is refused, by the services' IDs.
 
         ``unknown`` are the names of containers that the engine did not describe, by their IDs: their services stay.

@@ -376,7 +376,7 @@ def _meta(source: Source, own: dict[str, str], reasons: list[str]) -> dict[str, 
     pairs = (pair for pair in own.items() if pair in source.public)
     public = {key: value for key, value in pairs if key not in NOT_META and not keys.is_private(key, value)}
     meta = {**groups, **public}
-    wrong = {key for key, value in meta.items() if not is_meta(key, value)}
+    wrong = {key for key, value in meta.items() if not _is_meta(key, value)}
     reasons += [
         f"{full_name(key)} is not added: metadata needs a key of letters, digits, - and _ that does not begin with "
         f"consul-, and one line of at most {META_VALUE_LIMIT} bytes"
@@ -422,6 +422,6 @@ def split_tags(text: str) -> list[str]:
     return [tag for tag in _split(text) if tag.isprintable()]
 
 
-def is_meta(key: str, value: str) -> bool:
+def _is_meta(key: str, value: str) -> bool:
     """Return whether Consul accepts the pair in a service's metadata."""
     return META_KEY.fullmatch(key) is not None and len(value.encode()) <= META_VALUE_LIMIT and value.isprintable()
