@@ -14,16 +14,14 @@ from consul_docker_host.commands.program import Inv
 from consul_docker_host.commands.wiring import Wiring
 from consul_docker_host.core.environment import Environment, ensure, hold
 from consul_docker_host.core.workspace import ROOT
-from tools.commands import docs, test
+from tools.commands import docs
 
 ENVIRONMENT = Environment(root=ROOT)
 hold(ENVIRONMENT)
 
 
-def prepare(task: str, arguments: Mapping[str, object]) -> None:
-    """Check a task's options, and add the packages that it needs to .venv."""
-    if task in test.CHECKS:
-        test.CHECKS[task](**arguments)
+def prepare(task: str, _arguments: Mapping[str, object]) -> None:
+    """Add the packages that a task needs to .venv."""
     if needed := group_of(task):
         ensure(ENVIRONMENT, needed, task=task)
 

@@ -13,7 +13,7 @@ from consul_docker_host.core.run import program_path
 from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.testbed import speed
 from consul_docker_host.testbed.machine import Machine
-from tools.runner.shards import Shard, group_of
+from tools.runner.shards import group_of, groups_in
 
 # Tests copy the sources, and compare them, so bytecode stays out of those.
 if not (sys.pycache_prefix or sys.dont_write_bytecode):
@@ -49,7 +49,6 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     group.addoption("--rewrite-golden", action="store_true", help=text)
     group.addoption("--long", action="store_true", help="the long form: more rounds, more cases")
     group.addoption("--shard", default="", metavar="K/N", help="run only the K-th of N parts of the groups")
-    group.addoption("--group", action="append", default=[], help="run only these groups")
     group.addoption("--rounds", type=int, default=5, metavar="N", help="of each measurement in a bench_*.py")
 
 
@@ -72,11 +71,8 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         leave_out(config, items, lambda item: item.get_closest_marker("long") is not None)
         if config.args_source is config.ArgsSource.TESTPATHS and not (config.option.markexpr or config.option.keyword):
             leave_out(config, items, lambda item: item.get_closest_marker("slow") is not None)
-    groups = config.getoption("group")
     if shard := config.getoption("shard"):
-        number, count = map(int, shard.split("/"))
-        groups = Shard(number=number, count=count).select(group_of(item.nodeid) for item in items)
-    if shard or groups:
+        groups = groups_in(shard, (group_of(item.nodeid) for item in items))
         leave_out(config, items, lambda item: group_of(item.nodeid) not in groups)
     if not config.getoption("collectonly"):
         for item in items:

@@ -24,8 +24,6 @@ SPELLED = (
     *("README.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md", "inv", "tasks.py"),
 )
 LINT_SECONDS = 900.0
-# The linters that remember what they have accepted, each in a section of the cache.
-REMEMBERING = ("mypy", "ruff")
 # The directories in which shellcheck finds sourced files: the host's /, the script's own, the library, the fragments.
 SHELL_PATHS = ("files", "SCRIPTDIR", "files/usr/lib/consul-docker-host", "packaging/scripts")
 # These scripts are also checked for style. The golden tree has the rendered templates, which are not shell themselves.
@@ -77,7 +75,7 @@ def complaint_of(result: Result) -> str:
 def commands(work: Workspace, *, without: Collection[str] = ()) -> dict[str, list[str]]:
     """Return each linter's command, the longest first; actionlint is built unless ``without`` names it."""
     present = [name for name in LINTED if (work.root / name).exists()]
-    mypy, ruff = (str(cache_folder(name, memory_name(work))) for name in REMEMBERING)
+    mypy, ruff = (str(cache_folder(name, memory_name(work))) for name in ("mypy", "ruff"))
     return {
         "mypy": [sys.executable, "-m", "mypy", "--cache-dir", mypy],
         "ruff check": [python_program("ruff"), "check", "--cache-dir", ruff, *present],

@@ -1,26 +1,19 @@
-"""Scenario: a fleet gets a package of other settings, and each host is healthy at its own address and ports.
-
-`./inv test --settings FILE` runs it on that package.
-"""
+"""Scenario: a fleet gets a package of other settings, and each host is healthy at its own address and ports."""
 
 from pathlib import Path
 
 import pytest
 
-from consul_docker_host.testbed.distributions import Family
 from consul_docker_host.testbed.lab import Lab
 from tests.deploy.kit import fleet_of, ready_ssh_image, trouble
-from tests.support.flavour import built_in, flavoured, needs_site
-from tests.support.packages import built_package
+from tests.support.flavour import built_in, flavoured
 
 pytestmark = pytest.mark.long
 
 
 def test_a_fleet_gets_it(lab: Lab, tmp_path: Path) -> None:
-    package = flavoured(built_package(Family.DEB), tmp_path / "checkout", "deb")
+    package = flavoured(tmp_path / "checkout", "deb")
     values = built_in(package, tmp_path / "deb")
-    if needs_site(values):
-        pytest.skip("the package expects certificates or tokens, which only the site has")
     image = ready_ssh_image(lab, "debian-12")
     with fleet_of(lab, tmp_path, ("server", image), ("client", image)) as fleet:
         fleet.write({"cdh_packages": str(package.parent), "cdh_package_name": package.name.partition("_")[0]})

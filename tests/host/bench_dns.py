@@ -17,7 +17,6 @@ import pytest
 
 from consul_docker_host.core.report import stage
 from host_program.dns import stray_queries
-from tests.host.bench_guard import DOCKERS_RULES, prepare_guard
 from tests.host.conftest import FakeHost
 from tests.host.dns_cluster import (
     BARE_DNSMASQ,
@@ -43,6 +42,19 @@ SIZES, INSTANCES = (50, 5000), 3
 # The guard takes 2,500 queries a second from each container.
 CONTAINERS, UNDER_WAY = 10, 5
 SECONDS, STEADY_RATE, STOPS = 3, 1000, 20
+# What Docker has on each of its hosts: the kernel follows all connections for it.
+DOCKERS_RULES = """
+table ip docker {
+    chain prerouting {
+        type nat hook prerouting priority dstnat; policy accept;
+        fib daddr type local counter
+    }
+    chain postrouting {
+        type nat hook postrouting priority srcnat; policy accept;
+        ip saddr 172.30.0.0/24 oifname != "docker0" masquerade
+    }
+}
+"""
 COREFILE = f"consul {{\nbind {REMOTE}\nforward . {STOCK}:{CONTROL[1]}\n}}\n"
 UNBOUND = f"""
 server:
@@ -66,6 +78,13 @@ ip link add veth{number} master docker0 up type veth peer name eth0 netns {proce
 nsenter --target {process} --net sh -ec '
     ip address add 172.30.0.1{number}/24 dev eth0; ip link set eth0 up; ip route add default via 172.30.0.1'
 """
+
+
+def prepare_guard(host: FakeHost) -> None:
+    """Give the host what the guard finds on a real one."""
+    host.write("etc/passwd", "root:x:0:0::/:/bin/sh\nconsul:x:990:990::/:/bin/false\n")
+    # As on nearly every host, nobody may choose the route of a packet.
+    host.write("proc/sys/net/ipv4/conf/all/accept_source_route", "0\n")
 
 
 @dataclass(frozen=True)

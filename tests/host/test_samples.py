@@ -33,8 +33,8 @@ from pyinfra_deploy.reports.running import deploys_as_json
 from pyinfra_deploy.steps import releases
 from tests.host.conftest import SCRIPTS
 from tests.host.consul.test_internals import agent, wait_for
+from tests.support.small_deb import write_deb
 from tests.unit.kit import DEFAULTS
-from tools.bench.bench_repository import write_deb
 
 SAMPLES = ROOT / "tests/released/samples"
 NAME = "consul-docker-host"

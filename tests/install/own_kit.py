@@ -1,4 +1,4 @@
-"""A user's project with applications, for the tests and the benchmark of `cdh test`."""
+"""A user's project with applications, for the tests of `cdh test`."""
 
 import hashlib
 import json

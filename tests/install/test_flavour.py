@@ -1,7 +1,4 @@
-"""Scenario: a package of a user's own settings keeps its promises, at its own address, ports and names.
-
-`./inv test --settings FILE` runs it on that package. Otherwise it is one whose settings differ from the defaults.
-"""
+"""Scenario: a package of a user's own settings keeps its promises, at its own address, ports and names."""
 
 import json
 import os
@@ -48,21 +45,16 @@ def flavour(
     ready: str,
     upstream: Upstream,
     distribution: Distribution,
-    package: Path,
     tmp_path_factory: pytest.TempPathFactory,
 ) -> Iterator[Flavour]:
     """Give a host with the package, as a cluster of one; what only a site has, such as tokens, is left out."""
     folder = tmp_path_factory.mktemp("site") / "checkout"
-    package = flavoured(package, folder, "rpm" if distribution.family is Family.RPM else "deb")
+    package = flavoured(folder, "rpm" if distribution.family is Family.RPM else "deb")
     with lab.host(ready, name="flavour", resolv_conf=upstream.resolv_conf) as host:
         # As on a new host, where dnsmasq comes with the package; test_existing_names has those where it ran before.
         host.run("systemctl disable --now dnsmasq")
         Installer(package=package, family=distribution.family).install(host)
         values = json.loads(host.file(DEFAULTS_PATH).text)
-        if values["consul_unit"] != "consul.service":
-            pytest.skip(
-                'consul.run = "container": the agent needs Docker, which this lab lacks; see vm/test_agent_container'
-            )
         installed = Flavour(host=host, values=values)
         if key := installed.built_in("GOSSIP_KEY_FILE"):
             host.run(f"mkdir -p {os.path.dirname(key)} && umask 077 && consul keygen >{key}")  # noqa: PTH120

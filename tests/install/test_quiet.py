@@ -4,14 +4,14 @@ from collections.abc import Iterator
 
 import pytest
 
-from consul_docker_host.testbed.distributions import Distribution
+from consul_docker_host.testbed.distributions import Distribution, Family
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.lab import Lab
-from tests.install.bench_install import INSTALL
 from tests.install.rpm_kit import is_settled
 from tests.support.containers.upstream import Upstream
 from tests.support.packages import INSTALL_SECONDS, Installer
 
+INSTALL = {Family.DEB: "dpkg --install", Family.RPM: "rpm --force-debian --install"}
 pytestmark = [pytest.mark.runs_on("debian-13"), pytest.mark.long_also_on("rpm-12")]
 # What root's programs send. Consul and dnsmasq, which ask the network for an existing, are not root's.
 COUNTER = """

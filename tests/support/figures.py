@@ -2,12 +2,11 @@
 
 import os
 import statistics
-from collections.abc import Sequence
 from pathlib import Path
 
 from consul_docker_host.core.report import say
 from tools.bench.figures import report
-from tools.docs.figures import Bar, Curve, Figure, Table
+from tools.docs.figures import Bar, Figure, Table
 from tools.runner.results import FIGURES_VARIABLE
 
 OWN = "this package"
@@ -23,14 +22,9 @@ def tell(what: str, value: str, goal: str = "") -> None:
     _report(Figure(subject=what, value=value, goal=goal))
 
 
-def compare(chart, values, own=(OWN,)):
-    """Report a chart with a bar for each name; ``own`` are those of the package."""
-    _report(*(Bar(chart=chart, name=name, value=round(each, 3), is_own=name in own) for name, each in values.items()))
-
-
-def draw(chart: str, name: str, points: Sequence[tuple[float, float]]) -> None:
-    """Report a line of a chart; the package's own comes first."""
-    _report(Curve(chart=chart, name=name, points=tuple((float(f"{x:.3g}"), float(f"{y:.3g}")) for x, y in points)))
+def compare(chart, values):
+    """Report a value for each name, under one title."""
+    _report(*(Bar(chart=chart, name=name, value=round(each, 3)) for name, each in values.items()))
 
 
 def tabulate(heads, rows):

@@ -1,7 +1,6 @@
-"""A package of other settings than the defaults: a user's own, or one that differs in all that a host can see."""
+"""A package whose settings differ from the defaults in all that a host can see."""
 
 import json
-import os
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
@@ -10,7 +9,6 @@ from consul_docker_host.core.run import run
 from consul_docker_host.package.description import Format
 from tests.support.packages import NAME
 from tests.support.variants import build_variant
-from tools.runner.suites import FLAVOUR_VARIABLE
 
 DEFAULTS_PATH = f"/usr/lib/{NAME}/defaults.json"
 SITE = """
@@ -37,13 +35,8 @@ engine = "image"
 PLAIN = {"ACL": "off", "CA_FILE": "", "CERT_FILE": "", "KEY_FILE": ""}
 
 
-def flavoured(package: Path, folder: Path, package_format: Format) -> Path:
-    """Return the package under test if it has a user's own settings, else one with those of ``SITE``.
-
-    ``folder`` must be new.
-    """
-    if os.environ.get(FLAVOUR_VARIABLE):
-        return package
+def flavoured(folder: Path, package_format: Format) -> Path:
+    """Return a package with the settings of ``SITE``; ``folder`` must be new."""
     return build_variant(folder, package_format, settings=SITE)
 
 

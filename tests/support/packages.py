@@ -1,6 +1,5 @@
 """How a package is installed, removed and set up on a host, as its administrator would: without a terminal."""
 
-import os
 import re
 from dataclasses import dataclass
 from pathlib import Path
@@ -12,7 +11,6 @@ from consul_docker_host.testbed.distributions import Family
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.images import put_file
 from tests.support.tested import DIST
-from tools.runner.suites import FLAVOUR_VARIABLE
 
 NAME = "consul-docker-host"
 ADDRESS = "169.254.1.1"
@@ -44,12 +42,6 @@ class Installer:
 
     package: Path
     family: Family
-
-    @property
-    def name(self) -> str:
-        """The package's name, which a user's settings may have changed."""
-        own = re.fullmatch(r"(.+)(?:_[^_]+_all\.deb|-[^-]+-[^-]+\.noarch\.rpm)", self.package.name)
-        return own[1] if own and os.environ.get(FLAVOUR_VARIABLE) else NAME
 
     @property
     def target(self) -> str:
@@ -86,11 +78,11 @@ class Installer:
 
     def remove(self, host: Host) -> Result:
         """Remove the package; its configuration files stay, of an rpm those that were edited."""
-        return self._manage("remove", [self.name], host)
+        return self._manage("remove", [NAME], host)
 
     def purge(self, host: Host) -> Result:
         """Remove the package and its configuration files; for an rpm, its removal does that."""
-        return self._manage("remove" if self.family is Family.RPM else "purge", [self.name], host)
+        return self._manage("remove" if self.family is Family.RPM else "purge", [NAME], host)
 
     def become_server(self, host: Host) -> None:
         """Make the host a cluster of one, as the file's own comments tell, and wait until it answers."""
@@ -111,8 +103,7 @@ class Installer:
 
 def built_package(family: Family) -> Path:
     """Return the newest package of a family that `inv build` left."""
-    name = "*" if os.environ.get(FLAVOUR_VARIABLE) else NAME
-    pattern = f"{name}_*_all.deb" if family is Family.DEB else f"{name}-[0-9]*.noarch.rpm"
+    pattern = f"{NAME}_*_all.deb" if family is Family.DEB else f"{NAME}-[0-9]*.noarch.rpm"
     packages = (path for path in DIST.glob(pattern) if not path.name.startswith(f"{NAME}-archive-keyring"))
     found = sorted(packages, key=lambda path: path.stat().st_mtime)
     if not found:

@@ -6,7 +6,6 @@ from consul_docker_host.core import run
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.testbed import tools
 from tests.support import needs
-from tests.support.cache import sections
 from tests.support.programs import conda
 from tests.unit.kit import fake_program, path_with
 from tools.runner.results import needs_in
@@ -49,9 +48,3 @@ def test_a_machine_without_micromamba_is_told_how_to_get_it(tmp_path, monkeypatc
         PROGRAM.path()
     (remedy,) = tools.remedies(needs_in(str(skipped.value)))
     assert remedy.startswith("micromamba: put it on the PATH: ")
-
-
-def test_pruning_the_cache_keeps_the_pinned_versions_alone():
-    answers = sections()
-    for program in conda.PROGRAMS:
-        assert answers[program.name] == {"current": [f"{program.name}-{program.version}-amd64"], "is_all": True}

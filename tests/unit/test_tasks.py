@@ -35,7 +35,7 @@ def test_every_command_is_a_task_with_one_line_of_help(work: Workspace) -> None:
         for each in vars(module).values()
     ]
     functions = [each for module, each in found if inspect.isfunction(each) and each.__module__ == module.__name__]
-    helpers: set[object] = {build.read_settings, build.build_into, build.say_difference, bench.rounds_of}
+    helpers: set[object] = {build.read_settings, build.build_into, build.say_difference}
     public = [function for function in functions if not function.__name__.startswith("_") and function not in helpers]
     assert len(public) > 10
     # The list is wrapped, also at hyphens.
@@ -59,7 +59,7 @@ def test_the_list_has_the_tasks_of_users_before_those_of_developers(capsys: pyte
     "task",
     [
         *("build", "build.deb", "build.rpm", "build.cloud-init", "render", "test.unit", "verify"),
-        *("repo", "repo.key", "consul", "bench.repo", "bench.deploy", "bench.image"),
+        *("repo", "repo.key", "consul", "bench.deploy", "bench.traffic"),
         *("release", "release.notes", "release.sbom"),
         *("image", "image.ami", "image.confext", "image.diff", "image.ignition"),
     ],

@@ -1,7 +1,4 @@
-"""Scenario: an image with a package of other settings boots into a cluster of one, and does so again after a reboot.
-
-`./inv test --settings FILE` runs it on that package.
-"""
+"""Scenario: an image with a package of other settings boots into a cluster of one, and does so again after a reboot."""
 
 import pytest
 
@@ -18,10 +15,8 @@ BY_ITSELF = {"GOSSIP_KEY_FILE": ""}
 def host(lab: Lab, tmp_path_factory: pytest.TempPathFactory) -> Guest:
     """Give the machine after its first boot."""
     folder = tmp_path_factory.mktemp("flavour")
-    package = flavoured(lab.package, folder / "checkout", "deb")
+    package = flavoured(folder / "checkout", "deb")
     values = built_in(package, folder / "deb")
-    if values["consul_unit"] != "consul.service":
-        pytest.skip('consul.run = "container": the disk lacks the agent\'s image; see test_agent_container')
     settings = cluster_of_one(values) | BY_ITSELF
     own = Lab(lan=lab.lan, folder=lab.folder, stack=lab.stack, package=package, registrator=lab.registrator)
     plan = own.plan("flavour", 1, distribution="debian-13", uplink=ifupdown(1), is_baked=True, settings=settings)

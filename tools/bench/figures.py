@@ -7,7 +7,6 @@ import platform
 import re
 import time
 from collections.abc import Iterator
-from dataclasses import astuple
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
@@ -16,27 +15,11 @@ from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.report import say, table, warn
 from consul_docker_host.core.workspace import Workspace, write_text
 from consul_docker_host.testbed.consul_binary import VERSION
-from tools.docs.figures import (
-    Bar,
-    Curve,
-    Figure,
-    Measured,
-    as_benchmark,
-    benchmarks_text,
-    figures_file,
-    number,
-    read_benchmarks,
-)
+from tools.docs.figures import Bar, Benchmark, Figure, Measured, benchmarks_text, figures_file, number, read_benchmarks
 from tools.runner.results import results_folder
 
-PREFIX = "bench."
 # A machine is busy if other work takes more than this many cores before a benchmark begins.
 BUSY_CORES = 0.3
-
-
-def notes_file(work: Workspace, task: str) -> Path:
-    """Return the file with the results of a task's last run."""
-    return results_folder(work) / f"{task}.jsonl"
 
 
 def cores_in_use(seconds: float = 0.5) -> float:
@@ -63,7 +46,7 @@ def machine() -> str:
 @contextlib.contextmanager
 def measuring(work: Workspace, task: str, *, rounds: int) -> Iterator[Path]:
     """Give the file for the notes of a run. Only a run that comes to its end can be recorded."""
-    notes, shape, begin = notes_file(work, task), machine(), time.monotonic()
+    notes, shape, begin = results_folder(work) / f"{task}.jsonl", machine(), time.monotonic()
     if shape.endswith("busy"):
         warn("other programs use the processor, which distorts the results")
     notes.parent.mkdir(parents=True, exist_ok=True)
@@ -78,11 +61,6 @@ def measuring(work: Workspace, task: str, *, rounds: int) -> Iterator[Path]:
     say(f"{task} took {seconds} s on {shape}")
 
 
-def note(path: Path, measured: Measured) -> None:
-    """Add a result to the notes of a run."""
-    _append(path, {f"{type(measured).__name__.lower()}s": astuple(measured)})
-
-
 def _append(path: Path, line: dict[str, Any]) -> None:
     with path.open("a") as notes:
         notes.write(json.dumps(line) + "\n")
@@ -93,30 +71,28 @@ def report(notes: Path | None, *results: Measured) -> None:
     for measured in results:
         say(_as_text(measured))
         if notes:
-            note(notes, measured)
+            _append(notes, {f"{type(measured).__name__.lower()}s": measured})
 
 
 def _as_text(measured: Measured) -> str:
     if isinstance(measured, Figure):
-        goal = f" (goal {measured.goal}: {measured.verdict})" if measured.goal else ""
+        goal = measured.goal and f" (goal {measured.goal}: {'met' if measured.meets_goal else 'missed'})"
         return f"{measured.subject}: {measured.value}{goal}"
     if isinstance(measured, Bar):
         return f"{measured.chart}: {number(measured.value):>7}  {measured.name}"
-    if isinstance(measured, Curve):
-        return f"{measured.chart}: {measured.name}: {', '.join(f'{y:g} at {x:g}' for x, y in measured.points)}"
     return "\n".join(table(measured.rows[0], measured.rows[1:]))
 
 
 def record(work: Workspace) -> tuple[str, ...]:
     """Move the results of the last runs to docs/figures.toml, beside those of other tasks; return the tasks."""
-    runs = {path: _read_notes(path) for path in sorted(results_folder(work).glob(f"{PREFIX}*.jsonl"))}
+    runs = {path: _read_notes(path) for path in sorted(results_folder(work).glob("bench.*.jsonl"))}
     # The notes of a run that was killed lack their last line.
-    new = {path: as_benchmark(path.stem, run) for path, run in runs.items() if "day" in run}
+    new = {path: Benchmark(**run) for path, run in runs.items() if "day" in run}
     if not new:
         reason = "no benchmark has run in this checkout since the last record"
-        raise BuildError(reason, hint="run one first, such as ./inv bench.guard")
-    recorded = {each.task: each for each in (*read_benchmarks(work), *new.values())}
-    write_text(figures_file(work), benchmarks_text(recorded.values()))
+        raise BuildError(reason, hint="run one first, such as ./inv bench.dns")
+    recorded = read_benchmarks(work) | {path.stem: each for path, each in new.items()}
+    write_text(figures_file(work), benchmarks_text(recorded))
     # They would later replace newer results that come from another checkout.
     for path in new:
         path.unlink()

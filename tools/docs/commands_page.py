@@ -5,8 +5,9 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import Any, Protocol
+from typing import Any
 
+from host_program.cli.commands import Command
 from tools.docs.markdown import block, code, help_text, page, plain, table
 
 INTRODUCTION = (
@@ -49,42 +50,6 @@ TASKS_INTRODUCTION = (
 )
 
 
-class HostOption(Protocol):
-    """An option or an action of a command: see Word in host_program/cli/commands.py."""
-
-    @property
-    def name(self) -> str:
-        """The option itself."""
-
-    @property
-    def meaning(self) -> str:
-        """What it does."""
-
-    @property
-    def value(self) -> str:
-        """The name of its value, if it takes one."""
-
-
-class HostCommand(Protocol):
-    """What the host's program knows of a command: see Command in host_program/cli/commands.py."""
-
-    @property
-    def summary(self) -> str:
-        """One line for the list."""
-
-    @property
-    def synopsis(self) -> str:
-        """What follows its name in its usage."""
-
-    @property
-    def words(self) -> Sequence[HostOption]:
-        """The options and actions."""
-
-    @property
-    def details(self) -> str:
-        """Exit codes and explanations."""
-
-
 @dataclass(frozen=True, slots=True, kw_only=True)
 class TaskHelp:
     """A task as its help shows it; ``options`` are pairs of an option and its text."""
@@ -94,7 +59,7 @@ class TaskHelp:
     options: Sequence[tuple[str, str]]
 
 
-def host_commands_page(commands: Mapping[str, HostCommand], schemas: Sequence[Path]) -> str:
+def host_commands_page(commands: Mapping[str, Command], schemas: Sequence[Path]) -> str:
     """Return the page of the commands on a host, with what they print as JSON."""
     parts = [INTRODUCTION]
     for name, command in commands.items():
@@ -129,7 +94,7 @@ def schema_rows(schema: Mapping[str, Any], shared: Mapping[str, Any], home: str 
     for name, given in schema.get("properties", {}).items():
         reference = str(given.get("$ref", "")).rpartition("/")[2]
         value = {**shared.get(reference, {}), **given}
-        yield [code(f"{home}{name}"), _type_of(value), _meaning(value)]
+        yield [code(f"{home}{name}"), _type_of(value), help_text(str(value.get("description", "")))]
         yield from schema_rows(value, shared, f"{home}{name}.")
         others = value.get("additionalProperties")
         if isinstance(others, Mapping):
@@ -147,10 +112,6 @@ def _type_of(value: Mapping[str, Any]) -> str:
     if types == "array":
         return f"list of {value.get('items', {}).get('type', 'value')}s"
     return " or ".join(types) if isinstance(types, list) else str(types)
-
-
-def _meaning(value: Mapping[str, Any]) -> str:
-    return help_text(str(value.get("description", "")))
 
 
 def tasks_page(tasks: Sequence[TaskHelp]) -> str:

@@ -3,12 +3,10 @@
 import re
 from collections.abc import Iterable, Sequence
 
-TASK = "./inv docs"
 
-
-def page(title: str, sources: str, *parts: str, command: str = TASK) -> str:
+def page(title: str, sources: str, *parts: str) -> str:
     """Return a page with a note on the command that writes it, and from what; blank lines separate its parts."""
-    return "\n\n".join([f"<!-- Written by {command} from {sources}: do not edit. -->", f"# {title}", *parts]) + "\n"
+    return "\n\n".join([f"<!-- Written by ./inv docs from {sources}: do not edit. -->", f"# {title}", *parts]) + "\n"
 
 
 def table(heads: Sequence[str], rows: Iterable[Sequence[str]]) -> str:

@@ -2,9 +2,9 @@
 
 import math
 import re
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 
-from tools.docs.figures import Bar, Benchmark, Curve, number
+from tools.docs.figures import Bar, Benchmark, number
 from tools.docs.markdown import code, table
 
 RESULTS = re.compile(r"^(<!-- results of (\./inv (\S+).*) -->\n)(?s:.*?)(?=^<!-- end of results -->$)", re.MULTILINE)
@@ -13,9 +13,8 @@ OF_PEER = ", with the article's set-up"
 USUAL_MACHINE = "2 cores (Intel(R) Xeon(R) Processor), 24 GiB"
 
 
-def with_results(text: str, benchmarks: Iterable[Benchmark]) -> str:
+def with_results(text: str, by_task: Mapping[str, Benchmark]) -> str:
     """Return the page with these results in place of those that it has."""
-    by_task = {each.task: each for each in benchmarks}
 
     def replaced(found: re.Match[str]) -> str:
         head, command, task = found.groups()
@@ -26,15 +25,14 @@ def with_results(text: str, benchmarks: Iterable[Benchmark]) -> str:
 
 
 def _results(benchmark: Benchmark, command: str) -> str:
-    parts = [*_compared(benchmark.bars), *_series(benchmark.curves)]
+    parts = [_compared(benchmark.bars)] if benchmark.bars else []
     parts += [table(each.rows[0], each.rows[1:]) for each in benchmark.tables]
     if benchmark.figures:
         parts.append(_figures({each.subject: each.value for each in benchmark.figures}))
     rounds = f", {benchmark.rounds} rounds" if benchmark.rounds > 1 else ""
-    minutes = f", {math.ceil(benchmark.seconds / 60)} min" if benchmark.seconds else ""
-    consul = f", with Consul {benchmark.consul}" if benchmark.consul else ""
     machine = "" if benchmark.machine.startswith(USUAL_MACHINE) else f" on {benchmark.machine}"
-    return "\n\n".join([*parts, f"*{code(command)}{rounds}{minutes}. {benchmark.day}{machine}{consul}.*"])
+    run = f"{code(command)}{rounds}, {math.ceil(benchmark.seconds / 60)} min"
+    return "\n\n".join([*parts, f"*{run}. {benchmark.day}{machine}, with Consul {benchmark.consul}.*"])
 
 
 def _figures(values: Mapping[str, str]) -> str:
@@ -47,22 +45,9 @@ def _figures(values: Mapping[str, str]) -> str:
     return table(("measured", "result"), rows)
 
 
-def _compared(bars: Sequence[Bar]) -> Iterator[str]:
-    """Yield a table with a row for each contender and a column for each title, if there are values."""
+def _compared(bars: Sequence[Bar]) -> str:
+    """Return a table with a row for each contender and a column for each title."""
     values = {(each.name, each.chart): number(each.value) for each in bars}
     titles = list(dict.fromkeys(each.chart for each in bars))
     names = dict.fromkeys(each.name for each in bars)
-    if bars:
-        yield table(["", *titles], [[name, *(values.get((name, title), "") for title in titles)] for name in names])
-
-
-def _series(curves: Sequence[Curve]) -> Iterator[str]:
-    """Yield a table for each title, with a column for each of its series."""
-    for title in dict.fromkeys(each.chart for each in curves):
-        series = {each.name: dict(each.points) for each in curves if each.chart == title}
-        steps = sorted({step for points in series.values() for step in points})
-        rows = [
-            [number(step), *(number(points[step]) if step in points else "" for points in series.values())]
-            for step in steps
-        ]
-        yield table([title, *series], rows)
+    return table(["", *titles], [[name, *(values.get((name, title), "") for title in titles)] for name in names])

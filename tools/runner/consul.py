@@ -19,7 +19,7 @@ from consul_docker_host.testbed.consul_binary import VARIABLE, VERSION, consul_b
 from consul_docker_host.testbed.tools import remedies
 from tools.runner import suites
 from tools.runner.choices import Choice
-from tools.runner.results import NEEDS_CONSUL, Case, Outcome, SuiteResult, results_folder, step_result
+from tools.runner.results import NEEDS_CONSUL, Case, Outcome, SuiteResult, step_result
 from tools.runner.summary import conclude
 from tools.runner.together import Run, run_together
 
@@ -69,21 +69,12 @@ def run_again_with(work: Workspace, release: str) -> None:
 
 def run_tests(work: Workspace, tests: Mapping[str, Sequence[str]]) -> None:
     """Run the drills beside the tests of each suite, and print the summary; raise BuildError unless all have passed."""
-    folder, begin = results_folder(work), time.monotonic()
-    folder.mkdir(parents=True, exist_ok=True)
-    starts = {"drills": partial(_run_drills, work)}
-    starts |= {name: partial(_run_named, work, name, names) for name, names in sorted(tests.items())}
+    begin = time.monotonic()
     runs = [
-        Run(
-            suite=name,
-            start=partial(start, folder / f"{name}.log"),
-            log=folder / f"{name}.log",
-            record=suites.record_file(work, name),
-            emulating=name in suites.SUITES and suites.SUITES[name].emulating,
-        )
-        for name, start in starts.items()
+        Run(suite, partial(_run_named, work, suite, names), suites.SUITES[suite].emulating)
+        for suite, names in sorted(tests.items())
     ]
-    results = list(run_together(runs, at_once=CHOICE.at_once))
+    results = list(run_together(work, [Run("drills", partial(_run_drills, work)), *runs], at_once=CHOICE.at_once))
     try:
         conclude(results, CHOICE, seconds=time.monotonic() - begin)
     except BuildError as error:

@@ -1,6 +1,5 @@
-"""The outcome, time and error of each test, read from the log that pytest-reportlog writes."""
+"""The outcome and error of each test, read from the log that pytest-reportlog writes."""
 
-import dataclasses
 import json
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
@@ -9,7 +8,6 @@ from pathlib import Path
 from typing import Any
 
 from consul_docker_host.core.workspace import Workspace
-from tools.runner.shards import group_of
 
 NEEDS = "needs "
 # No installation helps here, so --strict accepts it: a workflow runs these tests with a newer Consul.
@@ -38,20 +36,12 @@ class Outcome(StrEnum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Case:
-    """One test or step of a suite.
-
-    ``group`` are the tests that stay together (a file, or a distribution's host); ``is_alone`` whether it can run
-    without those before it in its file. ``earlier`` is the error of a former attempt, where a retry passed.
-    """
+    """One test or step of a suite; ``is_alone`` says whether it can run without those before it in its file."""
 
     suite: str
     name: str
-    group: str = ""
     outcome: Outcome = Outcome.passed
-    seconds: float = 0.0
     reason: str = ""
-    text: str = ""
-    earlier: str = ""
     is_alone: bool = True
 
     @property
@@ -74,16 +64,6 @@ class SuiteResult:
         return tuple(case for case in self.cases if case.outcome.is_bad)
 
     @property
-    def flaky(self) -> tuple[Case, ...]:
-        """The tests that passed only when they were retried."""
-        return tuple(case for case in self.cases if case.earlier and not case.outcome.is_bad)
-
-    @property
-    def not_run(self) -> int:
-        """How many tests the machine could not run."""
-        return sum(bool(case.needs) for case in self.cases)
-
-    @property
     def is_dry(self) -> bool:
         """Whether an option of pytest kept its tests from running."""
         return any(case.reason == NOT_CALLED for case in self.cases)
@@ -103,22 +83,11 @@ def needs_in(reason: str) -> list[str]:
 
 
 def step_result(suite: str, seconds: float, errors: dict[str, str]) -> SuiteResult:
-    """Return the result of a suite without pytest, such as lint: what each of its steps complained about, or nothing.
-
-    The time is given to the first step, since they are not timed one by one.
-    """
-    cases = [
-        Case(
-            suite=suite,
-            name=name,
-            group=suite,
-            outcome=Outcome.failed if text else Outcome.passed,
-            seconds=0.0 if number else seconds,
-            reason=first_line(text),
-            text=text,
-        )
-        for number, (name, text) in enumerate(errors.items())
-    ]
+    """Return the result of a suite without pytest, such as lint, from what each of its parts complained about."""
+    cases = (
+        Case(suite=suite, name=name, outcome=Outcome.failed if text else Outcome.passed, reason=first_line(text))
+        for name, text in errors.items()
+    )
     return SuiteResult(suite=suite, cases=tuple(cases), seconds=seconds)
 
 
@@ -158,31 +127,15 @@ def case_of(suite: str, name: str, phases: Sequence[dict[str, Any]]) -> Case:
     elif not any(phase["when"] == "call" for phase in phases):
         outcome = Outcome.skipped
         text = NOT_CALLED
-    return Case(
-        suite=suite,
-        name=name,
-        group=group_of(name),
-        outcome=outcome,
-        seconds=sum(phase.get("duration", 0.0) for phase in phases),
-        reason=first_line(text),
-        text=text,
-        is_alone="sequence" not in phases[0].get("keywords", ()),
-    )
-
-
-def after_retry(cases: Iterable[Case], retried: Iterable[Case]) -> tuple[Case, ...]:
-    """Return the tests after one more attempt: what passed in any attempt has passed, and keeps its former error."""
-    again = {case.name: case for case in retried}
-    merged = []
-    for case in cases:
-        later = again.pop(case.name, None)
-        if case.outcome.is_bad and later and later.outcome is Outcome.passed:
-            merged.append(dataclasses.replace(later, earlier=case.text or case.reason))
-        else:
-            merged.append(case)
-    return (*merged, *again.values())
+    is_alone = "sequence" not in phases[0].get("keywords", ())
+    return Case(suite=suite, name=name, outcome=outcome, reason=first_line(text), is_alone=is_alone)
 
 
 def results_folder(work: Workspace) -> Path:
     """Return where the last run of each suite is recorded."""
     return work.build / "results"
+
+
+def record_file(work: Workspace, suite: str) -> Path:
+    """Return the file in which pytest records a suite's tests."""
+    return results_folder(work) / f"{suite}.jsonl"

@@ -6,25 +6,14 @@ A group is a file on one distribution. Its tests may share a host and build on e
 import functools
 import re
 from collections.abc import Iterable
-from dataclasses import dataclass
 
 from consul_docker_host.testbed.distributions import read_distributions
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Shard:
-    """One of ``count`` parts; the first has the number 1."""
-
-    number: int
-    count: int
-
-    def __str__(self) -> str:
-        """Return how a user writes it."""
-        return f"{self.number}/{self.count}"
-
-    def select(self, groups: Iterable[str]) -> set[str]:
-        """Return its share of a suite's groups."""
-        return set(sorted(set(groups))[self.number - 1 :: self.count])
+def groups_in(shard: str, groups: Iterable[str]) -> set[str]:
+    """Return the share of a suite's groups that the shard K/N has; the first one has the number 1."""
+    number, count = map(int, shard.split("/"))
+    return set(sorted(set(groups))[number - 1 :: count])
 
 
 def group_of(nodeid: str) -> str:

@@ -4,12 +4,11 @@ import os
 import shlex
 import sys
 import time
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 
-from consul_docker_host.acceptance.report import report_file
 from consul_docker_host.core.errors import BuildError, Mistakes
 from consul_docker_host.core.report import say
 from consul_docker_host.core.run import follow
@@ -17,18 +16,16 @@ from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.testbed import tools
 from consul_docker_host.testbed.distributions import select
 from tools.runner.choices import Choice
-from tools.runner.junit import merge_retry, write_junit
 from tools.runner.results import (
     FIGURES_VARIABLE,
     NOT_CALLED,
     Case,
     Outcome,
     SuiteResult,
-    after_retry,
     first_line,
     needs_reason,
     read_record,
-    results_folder,
+    record_file,
     step_result,
 )
 from tools.runner.scratch import in_memory
@@ -41,8 +38,6 @@ SUITE_TIMEOUT = 4 * 3600.0
 KEPT_TIMEOUT = 24 * 3600.0
 # The variable in which the tests find the directory with the artefacts.
 TESTED_VARIABLE = "CONSUL_DOCKER_HOST_TEST_DIST"
-# Set where the artefacts under test are those of a user's settings.
-FLAVOUR_VARIABLE = "CONSUL_DOCKER_HOST_TEST_FLAVOUR"
 FAILED = frozenset({1, 2})  # pytest's exit codes where tests failed, or their files could not be read
 NO_TESTS = 5  # pytest's exit code where nothing was selected
 # pytest's options whose value, in a word of its own, is a path.
@@ -127,12 +122,6 @@ def install_tools(
     return tools.install(needs, meanwhile)
 
 
-def prepare(work: Workspace, needs: Collection[str]) -> None:
-    """Install the tools of the suites (or "verify") in ``needs``; BuildError if one cannot be had."""
-    del work
-    install_tools(needs).refuse()
-
-
 def lacking(name: str) -> list[str]:
     """Return what the machine lacks for a step, or for a suite on hosts; other tests name their own needs."""
     if name in SUITES and not SUITES[name].takes_packages:
@@ -174,6 +163,8 @@ def pytest_command(suite: Suite, *, choice: Choice, args: str, root: Path) -> li
         argv.append("--long")
     if choice.is_kept:
         argv.append("--keep")
+    if choice.shard:
+        argv.append(f"--shard={choice.shard}")
     return [*argv, *words]
 
 
@@ -193,19 +184,8 @@ def names_tests(words: Sequence[str], root: Path) -> bool:
     )
 
 
-def run_suite(
-    work: Workspace,
-    suite: Suite,
-    *,
-    choice: Choice | None = None,
-    args: str = "",
-    log: Path | None = None,
-) -> SuiteResult:
-    """Run one suite and return its tests; groups with a failure are run again as often as ``choice`` allows.
-
-    With ``log`` all output goes to that file.
-    """
-    choice = choice or Choice()
+def run_suite(work: Workspace, suite: Suite, *, choice: Choice, args: str, log: Path | None = None) -> SuiteResult:
+    """Run one suite and return its tests; with ``log`` all output goes to that file."""
     if skipped := left_out(suite.name, "all tests"):
         return SuiteResult(suite=suite.name, cases=skipped, seconds=0.0)
     begin = time.monotonic()
@@ -213,25 +193,7 @@ def run_suite(
     print_or_log(log, f"== {suite.name}: {' '.join(f'tests/{folder}' for folder in suite.folders)}")
     if suite.processes(is_alone=is_alone(choice, shlex.split(args), work.root)) > suite.processes(is_alone=False):
         choice = replace(choice, at_once=2)  # for its timeouts, which follow the load
-    folder = results_folder(work)
-    folder.mkdir(parents=True, exist_ok=True)
-    report, second = report_file(choice.junit or folder, suite.name), folder / f"{suite.name}.retry.xml"
-
-    def attempt(more: list[str], xml: Path) -> tuple[Case, ...]:
-        xml.unlink(missing_ok=True)
-        if choice.junit:
-            more += [f"--junitxml={xml}", "-o", f"junit_suite_name={suite.name}", "-o", "junit_family=xunit1"]
-        return recorded(work, suite, [*argv, *more], choice=choice, may_be_empty=bool(choice.shard), log=log)
-
-    cases = attempt([f"--shard={choice.shard}"] if choice.shard else [], report)
-    for number in range(1, choice.retries + 1):
-        failed = frozenset(case.group for case in cases if case.outcome.is_bad and case.group)
-        if not failed:
-            break
-        print_or_log(log, f"== {suite.name}: retry {number} of {choice.retries}: {', '.join(sorted(failed))}")
-        cases = after_retry(cases, attempt([f"--group={group}" for group in sorted(failed)], second))
-        if report.exists() and second.exists():
-            merge_retry(report, second)
+    cases = run_pytest(work, suite, argv, choice=choice, log=log)
     return SuiteResult(suite=suite.name, cases=cases, seconds=time.monotonic() - begin)
 
 
@@ -244,16 +206,10 @@ def print_or_log(log: Path | None, line: str) -> None:
         file.write(line + "\n")
 
 
-def record_file(work: Workspace, suite: str) -> Path:
-    """Return the file in which pytest records a suite's tests."""
-    return results_folder(work) / f"{suite}.jsonl"
-
-
 def environment_of(work: Workspace, choice: Choice) -> dict[str, str]:
     """Return what pytest finds in its environment, beside the caller's."""
     at_once = {"CONSUL_DOCKER_HOST_TEST_AT_ONCE": str(choice.at_once)}
-    flavour = {FLAVOUR_VARIABLE: "yes" if choice.is_flavour else ""}
-    return {**work.bytecode, **at_once, **flavour, TESTED_VARIABLE: str(tested(work).dist)}
+    return {**work.bytecode, **at_once, TESTED_VARIABLE: str(tested(work).dist)}
 
 
 def tested(work: Workspace) -> Workspace:
@@ -261,23 +217,21 @@ def tested(work: Workspace) -> Workspace:
     return replace(work, out=work.build / "tested")
 
 
-def timeout_of(choice: Choice) -> float:
-    """Return how many seconds a suite may take."""
-    return KEPT_TIMEOUT if choice.is_kept else SUITE_TIMEOUT
-
-
-def recorded(
-    work: Workspace, suite: Suite, argv: Sequence[str], *, choice: Choice, may_be_empty: bool, log: Path | None = None
+def run_pytest(
+    work: Workspace, suite: Suite, argv: Sequence[str], *, choice: Choice, log: Path | None
 ) -> tuple[Case, ...]:
     """Run pytest and return the tests that it recorded; a run that ended in another way is one more test."""
     record = record_file(work, suite.name)
+    record.parent.mkdir(parents=True, exist_ok=True)
     record.unlink(missing_ok=True)
     command, env = [*argv, f"--report-log={record}"], environment_of(work, choice)
     # The slow tests write disk images.
     if suite.independent and choice.is_default:
         env |= in_memory()
     try:
-        code = follow(command, cwd=work.root, env=env, timeout=timeout_of(choice), log=log)
+        code = follow(
+            command, cwd=work.root, env=env, timeout=KEPT_TIMEOUT if choice.is_kept else SUITE_TIMEOUT, log=log
+        )
         reason = f"pytest exited with {code}: see its messages above"
     except BuildError as error:
         code, reason = -1, first_line(error.message)
@@ -285,11 +239,11 @@ def recorded(
     if code == 0 and not cases:  # as with --fixtures or --version
         return (Case(suite=suite.name, name="all tests", outcome=Outcome.skipped, reason=NOT_CALLED),)
     is_explained = code == 0 or (code in FAILED and any(case.outcome.is_bad for case in cases))
-    if is_explained or (code == NO_TESTS and may_be_empty):
+    if is_explained or (code == NO_TESTS and choice.shard):
         return cases
     if code == NO_TESTS:
         reason = "no test was selected" + ("" if choice.is_long else "; those that are marked long need --long")
-    return (*cases, Case(suite=suite.name, name="pytest", outcome=Outcome.error, reason=reason, text=reason))
+    return (*cases, Case(suite=suite.name, name="pytest", outcome=Outcome.error, reason=reason))
 
 
 def run_figures(work: Workspace, file: str, *, rounds: int, notes: Path, options: Sequence[str] = ()) -> bool:
@@ -306,70 +260,33 @@ def run_figures(work: Workspace, file: str, *, rounds: int, notes: Path, options
 Step = Callable[[], dict[str, str]]
 
 
-def run_suites(
-    names: Sequence[str],
-    *,
-    steps: Mapping[str, Step] | None = None,
-    choice: Choice | None = None,
-    args: Mapping[str, str] | None = None,
-) -> list[SuiteResult]:
-    """Run the suites and steps that ``names`` has, all even when one fails; BuildError has the summary of failures.
+def run_suites(names: Sequence[str], *, steps: Mapping[str, Step], choice: Choice, args: Mapping[str, str]) -> None:
+    """Run the steps and then the suites of ``names``, all even when one fails; BuildError has the summary of failures.
 
     ``steps`` are suites without pytest, such as lint: each returns what its parts complain about. ``args`` are pytest's
     further arguments by suite.
     """
-    work, choice, given = Workspace(), choice or Choice(), args or {}
-    # The first shard has the steps.
-    wanted = [name for name in names if name in SUITES or not choice.shard or choice.shard.number == 1]
-    together = min(choice.at_once, max(1, len(set(wanted) & set(SUITES))))
-    choice = replace(choice, at_once=together)
-    begin, results = time.monotonic(), {}
-    if choice.junit:
-        for name in wanted:
-            report_file(choice.junit, name).unlink(missing_ok=True)
-    for result in results_of(work, wanted, steps or {}, choice, given):
-        results[result.suite] = result
-        # pytest's own report counts a test as passed if it was only set up.
-        if choice.junit and (result.is_dry or not report_file(choice.junit, result.suite).exists()):
-            write_junit(choice.junit, result)
-    ordered = [results[name] for name in wanted]
-    conclude(ordered, choice, seconds=time.monotonic() - begin)
-    return ordered
-
-
-def results_of(
-    work: Workspace,
-    names: Sequence[str],
-    steps: Mapping[str, Step],
-    choice: Choice,
-    args: Mapping[str, str],
-) -> Iterator[SuiteResult]:
-    """Run the steps one after the other, then the suites, and yield each result as soon as it is there."""
-    for name in [name for name in names if name in steps]:
-        begin = time.monotonic()
-        errors = steps[name]()
-        result = step_result(name, time.monotonic() - begin, errors)
-        yield replace(result, cases=result.cases + left_out(name, "some checks"))
+    work, begin = Workspace(), time.monotonic()
+    suites = [name for name in names if name in SUITES]
+    choice = replace(choice, at_once=min(choice.at_once, len(suites) or 1))
+    has_steps = not choice.shard or choice.shard.startswith("1/")
+    results = [run_step(name, steps[name]) for name in names if name in steps and has_steps]
 
     def run(name: str, log: Path | None = None) -> SuiteResult:
         return run_suite(work, SUITES[name], choice=choice, args=args.get(name, ""), log=log)
 
-    suites = [name for name in names if name not in steps]
     if choice.at_once == 1:
-        yield from map(run, suites)
-        return
-    folder = results_folder(work)
-    folder.mkdir(parents=True, exist_ok=True)
-    yield from run_together(
-        [
-            Run(
-                suite=name,
-                start=partial(run, name, folder / f"{name}.log"),
-                log=folder / f"{name}.log",
-                record=record_file(work, name),
-                emulating=SUITES[name].emulating,
-            )
-            for name in sorted(suites, key=lambda name: [*LONGEST, name].index(name))
-        ],
-        at_once=choice.at_once,
-    )
+        results += map(run, suites)
+    else:
+        suites.sort(key=lambda name: [*LONGEST, name].index(name))
+        runs = [Run(name, partial(run, name), SUITES[name].emulating) for name in suites]
+        results += run_together(work, runs, at_once=choice.at_once)
+    conclude(sorted(results, key=lambda each: names.index(each.suite)), choice, seconds=time.monotonic() - begin)
+
+
+def run_step(name: str, step: Step) -> SuiteResult:
+    """Run a suite without pytest."""
+    begin = time.monotonic()
+    errors = step()
+    result = step_result(name, time.monotonic() - begin, errors)
+    return replace(result, cases=result.cases + left_out(name, "some checks"))

@@ -8,7 +8,6 @@ STARTS_HOSTS = "it runs Linux's Consul, and hosts in containers"
 # Why a task needs Linux. A name with a dot at its end stands for all tasks of that group.
 REASONS = {
     "bench.": "it measures with Linux's tools",
-    "cache": "it reads /proc to find the files that are in use",
     "image": "it fills the image in namespaces",
     "repo": "it replaces the repository with a system call of Linux",
     "setup.system": "it installs Debian's packages",

@@ -19,11 +19,6 @@ class MissingGoError(BuildError):
     """The machine has no Go that can build our modules."""
 
 
-def kept_names() -> tuple[str, ...]:
-    """Return what this module keeps in its folder of the cache: actionlint, and Go's own caches."""
-    return (actionlint_name(), "build", "mod", "path")
-
-
 def actionlint_name() -> str:
     """Return the name of actionlint's program in the folder."""
     locks = sorted((ROOT / "locks" / "actionlint").iterdir())

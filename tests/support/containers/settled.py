@@ -66,11 +66,6 @@ def committed_image(
     return tag
 
 
-def is_committed(name: str) -> bool:
-    """Return whether a name without its key is of an image that was made of a host."""
-    return name.endswith((f"-{READY}", f"-{SETTLED}"))
-
-
 def ready_image(lab: Lab, base: str, name: str, installer: Installer) -> str:
     """Return the image of a host on which all that the package depends on is installed, but not the package."""
 

@@ -174,16 +174,6 @@ def snapshots(scene: str = "") -> list[Path]:
     return sorted(found, key=lambda path: path.stat().st_mtime, reverse=True)
 
 
-def current_keys() -> frozenset[str]:
-    """Return the names of the snapshots to be kept: of each scene the last used ones."""
-    scenes: dict[str, list[str]] = {}
-    for path in snapshots():
-        match = NAME.fullmatch(path.name)
-        assert match is not None
-        scenes.setdefault(match["scene"], []).append(path.name)
-    return frozenset(name for names in scenes.values() for name in names[:KEPT])
-
-
 def prune(scene: str) -> None:
     """Remove the scene's snapshots beyond the last used ones, unless somebody's guests run on them."""
     for path in snapshots(scene)[KEPT:]:

@@ -40,9 +40,9 @@ TASKS = {"build": BUILD, "build.all": BUILD}
             "build: --settings needs a value\n",
         ),
         (
-            "'test.repeat' did not receive required positional arguments: 'name'",
+            "'image.diff' did not receive required positional arguments: 'new'",
             None,
-            "test.repeat: --name is missing\n  ./inv --help test.repeat shows its options",
+            "image.diff: --new is missing\n  ./inv --help image.diff shows its options",
         ),
         ("'x' is ambiguous when given after an optional-value flag", None, "'x' is ambiguous when given after"),
     ],
@@ -58,7 +58,7 @@ LINES = {
         "test: unknown option --suit; did you mean --suite?",
     ),
     "buil tset": ("unknown task buil; did you mean build?", "unknown task tset; did you mean test?"),
-    "bench": ("bench is a group of tasks: bench.boot, bench.build, ",),
+    "bench": ("bench is a group of tasks: bench.build, bench.deploy, ",),
     "--list buld": ("unknown group buld; did you mean build?",),
 }
 

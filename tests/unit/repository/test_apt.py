@@ -16,7 +16,7 @@ from consul_docker_host.repository import apt
 from consul_docker_host.repository.apt import read_deb
 from consul_docker_host.repository.catalogue import Item
 from consul_docker_host.repository.signing import GPG, signer
-from tools.bench.bench_repository import write_deb
+from tests.support.small_deb import write_deb
 
 NOW = datetime(2026, 11, 26, 12, tzinfo=UTC)
 

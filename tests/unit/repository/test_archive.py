@@ -21,8 +21,8 @@ from consul_docker_host.package.plan import RepositoryPlan
 from consul_docker_host.repository import archive
 from consul_docker_host.repository.archive import Published, current_names, named_files, publish
 from consul_docker_host.repository.signing import Signer, signer
+from tests.support.small_deb import write_deb
 from tests.unit.kit import snapshot
-from tools.bench.bench_repository import write_deb
 
 # Publishes, and is killed at its step number N: at each of its ways to change a disk, and each start of a program.
 KILLED = """

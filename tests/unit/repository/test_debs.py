@@ -14,7 +14,7 @@ from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.run import run
 from consul_docker_host.package.plan import Plan
 from consul_docker_host.repository.apt import read_deb
-from tools.bench.bench_repository import write_deb
+from tests.support.small_deb import write_deb
 
 
 def test_the_control_file_is_as_dpkg_reads_it(plan: Plan, tmp_path: Path) -> None:

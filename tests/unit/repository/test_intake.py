@@ -9,7 +9,7 @@ from consul_docker_host.core.errors import BuildError
 from consul_docker_host.repository.intake import Pool, packages_in
 from consul_docker_host.repository.signing import Signer
 from consul_docker_host.repository.yum import read_rpm
-from tools.bench.bench_repository import write_deb
+from tests.support.small_deb import write_deb
 
 
 class Signing(Signer):

@@ -9,8 +9,8 @@ from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.package.archive_sources import KEY_NAME
 from consul_docker_host.repository.publish import warnings
 from consul_docker_host.repository.signing import Key
+from tests.support.small_deb import write_deb
 from tests.unit.kit import ARCHIVE_KEY, copy_checkout, fake_program, inv, path_with, snapshot
-from tools.bench.bench_repository import write_deb
 
 pytestmark = pytest.mark.long
 

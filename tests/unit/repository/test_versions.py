@@ -13,7 +13,7 @@ from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.invocation import Invocation, started_as
 from consul_docker_host.package.archive_sources import KEY_NAME
 from consul_docker_host.settings.sources import Given
-from tools.bench.bench_repository import write_deb
+from tests.support.small_deb import write_deb
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("gpg", "gpg-agent", "rsync")]
 

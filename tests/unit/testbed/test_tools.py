@@ -6,7 +6,6 @@ import pytest
 
 from consul_docker_host.core import programs
 from consul_docker_host.core.errors import BuildError
-from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.testbed import tools
 from tools.runner import suites
 from tools.runner.choices import DEFAULT
@@ -25,9 +24,9 @@ def installed(monkeypatch):
 
 
 def test_a_suite_gets_its_own_tools_alone(installed):
-    suites.prepare(Workspace(), ())
+    suites.install_tools(()).refuse()
     assert installed == []
-    suites.prepare(Workspace(), ("install",))
+    suites.install_tools(("install",)).refuse()
     assert {"docker.io", "docker-cli", "ruby", "rpm", "fpm", "consul"} <= set(installed)
     assert not {"lintian", "actionlint"} & set(installed)
 
@@ -46,7 +45,7 @@ def test_one_failed_download_does_not_stop_the_others(installed, monkeypatch):
     assert [error.message for error in suites.install_tools(["package"]).errors] == ["a.gem: download failed"]
     assert installed[-1] == "consul"
     with pytest.raises(BuildError, match="download failed"):
-        suites.prepare(Workspace(), ["package"])
+        suites.install_tools(["package"]).refuse()
 
 
 def test_other_work_starts_after_the_system_packages_and_runs_beside_the_build_of_consul(installed, monkeypatch):

@@ -1,10 +1,10 @@
-"""A run of the real pytest in which no test ran neither passes nor is recorded, and still names what is missing."""
+"""A run of the real pytest in which no test ran does not pass, and still names what is missing."""
 
 import pytest
 
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.workspace import ROOT, Workspace
-from tools.runner import repeat, suites
+from tools.runner import suites
 from tools.runner.choices import Choice
 from tools.runner.summary import NOTHING_RAN
 
@@ -39,17 +39,15 @@ def write_tests(work, text):
 )
 def test_an_option_that_runs_no_test_fails_the_run_although_lint_has_passed(project, option):
     (project.root / "pytest.ini").write_text(f"[pytest]\naddopts = {option}\n")
-    choice = Choice(junit=project.root)
     with pytest.raises(BuildError, match=NOTHING_RAN):
-        suites.run_suites(["lint", "unit"], steps={"lint": lambda: {"mypy": ""}}, choice=choice)
-    assert 'skipped="1"' in (project.root / "TEST-unit.xml").read_text()
+        suites.run_suites(["lint", "unit"], steps={"lint": lambda: {"mypy": ""}}, choice=Choice(), args={})
 
 
 def test_a_collection_names_what_its_tests_would_lack(project, monkeypatch, capsys):
     write_tests(project, LACKING + GOOD)
     monkeypatch.setenv("PYTEST_ADDOPTS", "--collect-only")
     with pytest.raises(BuildError, match="--strict requires"):
-        suites.run_suites(["unit"], choice=Choice(is_strict=True))
+        suites.run_suites(["unit"], steps={}, choice=Choice(is_strict=True), args={})
     assert "test_lacking (needs actionlint)" in capsys.readouterr().out
 
 
@@ -57,14 +55,13 @@ def test_a_collection_names_what_its_tests_would_lack(project, monkeypatch, caps
 def test_a_run_of_skipped_tests_fails(project):
     write_tests(project, SKIPPED)
     with pytest.raises(BuildError, match="no test could run"):
-        suites.run_suites(["unit"])
+        suites.run_suites(["unit"], steps={}, choice=Choice(), args={})
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("text", "options"), [(GOOD, ["--setup-only"]), (SKIPPED, [])], ids=["set up", "skipped"])
-def test_a_repetition_passes_only_if_its_test_ran(project, text, options):
-    wanted = repeat.Wanted(case="tests/sample/test_a.py", suite="unit", times=1, load=0)
-    assert repeat.run_once(project, wanted).text == ""
-    write_tests(project, text)
-    with pytest.raises(BuildError, match="no test ran"):
-        repeat.run_once(project, wanted, options=options)
+def test_a_failure_of_suites_that_run_side_by_side_has_the_command_that_repeats_it(project, monkeypatch):
+    write_tests(project, "import pytest\n@pytest.mark.parametrize('n', [1])\ndef test_bad(n): assert 0\n")
+    monkeypatch.setitem(suites.SUITES, "package", suites.Suite(name="package", folders=("sample",)))
+    with pytest.raises(BuildError, match=r"failed: unit \(1\), package \(1\)") as failed:
+        suites.run_suites(["unit", "package"], steps={}, choice=Choice(at_once=2), args={})
+    assert "./inv test.unit --args='tests/sample/test_a.py::test_bad[1]'" in failed.value.hint

@@ -8,7 +8,7 @@ import pytest
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT
 from tests.unit.kit import OWN_PLUGINS, report_line
-from tools.runner.results import Case, Outcome, SuiteResult, after_retry, read_record, step_result
+from tools.runner.results import Case, Outcome, read_record, step_result
 
 TESTS = """
 import pytest
@@ -66,7 +66,7 @@ def cases(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFacto
 
 
 @pytest.mark.slow
-def test_each_case_has_its_outcome_reason_and_text(cases: dict[str, Case]) -> None:
+def test_each_case_has_its_outcome_and_reason(cases: dict[str, Case]) -> None:
     outcomes = {name.rpartition("::")[2]: case.outcome for name, case in cases.items()}
     assert outcomes == {
         "test_good": Outcome.passed,
@@ -85,7 +85,7 @@ def test_each_case_has_its_outcome_reason_and_text(cases: dict[str, Case]) -> No
     assert cases["test_sample.py::test_error"].reason == "ValueError: no machine"
     assert cases["test_sample.py::test_skipped"].reason == "not today"
     assert cases["test_sample.py::test_newer"].reason == "needs Consul 1.17"
-    assert "nothing_of_this_name" in cases["test_broken.py"].text
+    assert cases["test_broken.py"].reason.startswith("ImportError")
 
 
 def test_a_step_of_a_sequence_is_not_alone(cases: dict[str, Case]) -> None:
@@ -98,22 +98,6 @@ def test_a_killed_run_leaves_what_it_had_done_and_its_last_case_is_an_error(tmp_
     (case,) = read_record(tmp_path / "record", "unit")
     assert (case.outcome, case.reason) == (Outcome.error, "did not finish: the run ended before it")
     assert read_record(tmp_path / "nothing", "unit") == ()
-
-
-def test_after_a_retry_what_passed_in_any_attempt_has_passed() -> None:
-    def case(name: str, outcome: Outcome, text: str = "") -> Case:
-        return Case(suite="unit", name=name, outcome=outcome, text=text)
-
-    first = [case("a", Outcome.failed, "first"), case("b", Outcome.passed), case("c", Outcome.error, "c1")]
-    again = [case("a", Outcome.passed), case("b", Outcome.failed, "later"), case("c", Outcome.failed, "c2")]
-    merged = {each.name: each for each in after_retry(first, again)}
-    assert {name: each.outcome for name, each in merged.items()} == {
-        "a": Outcome.passed,
-        "b": Outcome.passed,
-        "c": Outcome.error,
-    }
-    assert merged["a"].earlier == "first"
-    assert [each.name for each in SuiteResult(suite="unit", cases=tuple(merged.values()), seconds=1).flaky] == ["a"]
 
 
 def test_a_step_without_pytest_has_a_case_for_each_part() -> None:

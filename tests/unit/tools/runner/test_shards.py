@@ -29,4 +29,3 @@ def test_pytest_runs_each_case_in_exactly_one_shard() -> None:
     assert sorted(first + second) == sorted(collected())
     assert set(map(group_of, first)).isdisjoint(map(group_of, second))
     assert min(len(first), len(second)) > 10
-    assert set(map(group_of, collected(f"--group={group_of(first[0])}"))) == {group_of(first[0])}
