@@ -1,6 +1,5 @@
 """Run the linters over the project itself."""
 
-import hashlib
 import sys
 from collections.abc import Callable, Collection
 from concurrent.futures import ThreadPoolExecutor
@@ -11,7 +10,7 @@ from consul_docker_host.core.checkout import project_files
 from consul_docker_host.core.programs import python_program
 from consul_docker_host.core.report import say
 from consul_docker_host.core.run import Result, run
-from consul_docker_host.core.workspace import Workspace, cache_folder
+from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.testbed.golang import actionlint_program
 from consul_docker_host.verify.shell import check_scripts, is_shell
 from tools.shell_style import style_faults
@@ -75,7 +74,8 @@ def complaint_of(result: Result) -> str:
 def commands(work: Workspace, *, without: Collection[str] = ()) -> dict[str, list[str]]:
     """Return each linter's command, the longest first; actionlint is built unless ``without`` names it."""
     present = [name for name in LINTED if (work.root / name).exists()]
-    mypy, ruff = (str(cache_folder(name, memory_name(work))) for name in ("mypy", "ruff"))
+    # With a cache that several checkouts write at once, mypy reports errors in one checkout for the code of another.
+    mypy, ruff = (str(work.build / f"{name}-cache") for name in ("mypy", "ruff"))
     return {
         "mypy": [sys.executable, "-m", "mypy", "--cache-dir", mypy],
         "ruff check": [python_program("ruff"), "check", "--cache-dir", ruff, *present],
@@ -109,15 +109,6 @@ def workflow_commands(work: Workspace, *, without: Collection[str] = ()) -> dict
     # It also runs shellcheck over the workflows' own lines of shell.
     actionlint = [str(actionlint_program()), "-shellcheck", python_program("shellcheck"), "-pyflakes="]
     return {"zizmor": zizmor, "actionlint": [*actionlint, *files_by_schema["vendor.github-workflows"]], **schemas}
-
-
-def memory_name(work: Workspace) -> str:
-    """Return the name of the linters' memory in their sections of the cache.
-
-    It names files by their paths in the checkout and their content, so every checkout may share it; other versions of
-    the linters and of what mypy reads have another.
-    """
-    return hashlib.sha256((work.root / "locks/test.txt").read_bytes()).hexdigest()[:16]
 
 
 def ask(argv: list[str], work: Workspace) -> Result:
