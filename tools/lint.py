@@ -12,7 +12,7 @@ from consul_docker_host.core.report import say
 from consul_docker_host.core.run import Result, run
 from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.testbed.golang import actionlint_program
-from consul_docker_host.verify.shell import check_scripts, is_shell
+from consul_docker_host.verify.packages import check_scripts, is_shell
 from tools.shell_style import style_faults
 
 # All directories that contain Python; mypy's own list is in pyproject.toml.

@@ -14,7 +14,7 @@ import pytest
 
 from consul_docker_host.core.run import Result, failure_text
 from consul_docker_host.package.description import collect_payload, collect_program, load_package
-from consul_docker_host.package.render import render_files
+from consul_docker_host.package.plans import render_files
 from consul_docker_host.settings.load import load_settings
 from consul_docker_host.testbed.machine import COMMAND_SECONDS, File, Machine
 from consul_docker_host.testbed.speed import scaled

@@ -3,7 +3,7 @@
 import pytest
 
 from consul_docker_host.core.workspace import ROOT
-from consul_docker_host.settings.host_values import host_values, settings_text
+from consul_docker_host.settings.host_keys import host_values, settings_text
 from consul_docker_host.testbed.distributions import Family
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.images import temporary_image

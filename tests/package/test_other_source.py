@@ -33,7 +33,7 @@ def work(tmp_path_factory):
 @pytest.fixture(scope="module")
 def keyring(work):
     plan = make_keyring_plan(project_settings(work, work.project / "own.toml"), work)
-    choose_backend("nfpm").backend.build(plan, "deb", work.project / "keyring.deb")
+    choose_backend("nfpm").build(plan, "deb", work.project / "keyring.deb")
     return work.project / "keyring.deb"
 
 

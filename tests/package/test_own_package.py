@@ -27,7 +27,7 @@ def own(tmp_path_factory):
 
 def written(plan, package_format, folder):
     for name in BACKENDS:
-        choose_backend(name).backend.build(plan, package_format, folder / f"{name}.{package_format}")
+        choose_backend(name).build(plan, package_format, folder / f"{name}.{package_format}")
         yield folder / f"{name}.{package_format}"
 
 

@@ -31,7 +31,7 @@ def build_package(project, family, files, version, settings=""):
     write_project(project, files, version, settings)
     work = Workspace(own=project)
     package = project / f"{version}.{family}"
-    choose_backend("nfpm").backend.build(make_plan(project_settings(work, project / "own.toml"), work), family, package)
+    choose_backend("nfpm").build(make_plan(project_settings(work, project / "own.toml"), work), family, package)
     return package
 
 

@@ -41,7 +41,7 @@ def build_variant(
     override.write_text(settings)
     plan = make_plan(project_settings(work, override), work)
     out = folder / control.artefact_name(plan, package_format)
-    choose_backend(backend).backend.build(plan, package_format, out)
+    choose_backend(backend).build(plan, package_format, out)
     return out
 
 

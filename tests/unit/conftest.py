@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from hypothesis import settings as hypothesis_settings
 
-from consul_docker_host.backends.nfpm import NfpmBackend
+from consul_docker_host.backends.nfpm import build_with_nfpm
 from consul_docker_host.core.workspace import PROJECT, Workspace
 from consul_docker_host.package import archive_sources
 from consul_docker_host.package.control import artefact_name
@@ -93,5 +93,5 @@ def keyring_rpms(tmp_path_factory: pytest.TempPathFactory, archive_key: Path) ->
         plan = make_keyring_plan(project_settings(work, work.root / "my.toml"), work)
         assert plan
         made.append(work.root / artefact_name(plan, "rpm"))
-        NfpmBackend().build(plan, "rpm", made[-1])
+        build_with_nfpm(plan, "rpm", made[-1])
     return tuple(made)

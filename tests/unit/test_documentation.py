@@ -13,7 +13,7 @@ import tasks
 from consul_docker_host import api
 from consul_docker_host.core.workspace import ROOT, Workspace
 from consul_docker_host.settings.load import load_settings
-from consul_docker_host.settings.names import all_tables
+from consul_docker_host.settings.mistakes import all_tables
 from host_program.cli.commands import COMMANDS, INTERNAL
 from pyinfra_deploy.inventory import data
 from tests.support.documented import shell_blocks, steps

@@ -10,7 +10,7 @@ from invoke.context import Context
 from invoke.exceptions import Exit
 
 import tasks
-from consul_docker_host.commands import build, deploy, image, repository, verify
+from consul_docker_host.commands import build, deploy, image, repository
 from consul_docker_host.commands.program import WITHOUT_EFFECT, Inv
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.run import run
@@ -31,7 +31,7 @@ def test_every_command_is_a_task_with_one_line_of_help(work: Workspace) -> None:
     assert (listed.stderr, "Traceback" in listed.stdout) == ("", False)
     found = [
         (module, each)
-        for module in (bench, build, deploy, image, release, repository, test, verify)
+        for module in (bench, build, deploy, image, release, repository, test)
         for each in vars(module).values()
     ]
     functions = [each for module, each in found if inspect.isfunction(each) and each.__module__ == module.__name__]

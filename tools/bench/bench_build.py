@@ -7,8 +7,7 @@ import tempfile
 import time
 from pathlib import Path
 
-from consul_docker_host.core import pip
-from consul_docker_host.core.environment import BUILD, Environment
+from consul_docker_host.core.environment import BUILD, Environment, create_venv, install_lock
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.programs import Fpm, find_fpm
 from consul_docker_host.core.report import stage
@@ -67,8 +66,8 @@ def copy_project(root: Path, copy: Path) -> None:
 def install_wheel(root: Path, path: Path) -> Path:
     """Install the builder's wheel with the locked packages into a new environment, and return its cdh."""
     checkout = Environment(root=root)
-    pip.create(path)
-    pip.install(path, checkout.lock(BUILD))
+    create_venv(path)
+    install_lock(path, checkout.lock(BUILD))
     run([sys.executable, "-m", "hatchling", "build", "--target=wheel", f"--directory={path}"], cwd=root)
     (wheel,) = path.glob("*.whl")
     run([str(path / "bin/pip"), "install", "--no-deps", wheel.name], cwd=path)

@@ -5,8 +5,7 @@ import os
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from functools import partial
 
-from consul_docker_host.commands.build import ALL, build_into
-from consul_docker_host.commands.verify import verify
+from consul_docker_host.commands.build import ALL, build_into, verify
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.report import say
 from consul_docker_host.core.workspace import Workspace

@@ -11,10 +11,10 @@ from pydantic.fields import FieldInfo
 
 from consul_docker_host.commands import inventory_keys
 from consul_docker_host.core.workspace import Workspace
-from consul_docker_host.settings.comments import Commented, read_comments
 from consul_docker_host.settings.host_keys import HostKey, read_host_keys, read_kinds
+from consul_docker_host.settings.mistakes import table_of
 from consul_docker_host.settings.model import Check, Service, Settings
-from consul_docker_host.settings.names import table_of
+from consul_docker_host.settings.schema import Commented, read_comments
 from pyinfra_deploy.inventory.data import DEPLOY_KEYS
 from tools.docs.markdown import block, code, page, plain, table
 

@@ -6,8 +6,7 @@ import tempfile
 from collections.abc import Sequence
 from pathlib import Path
 
-from consul_docker_host.core.environment import BUILD, Environment, declared
-from consul_docker_host.core.pip import fetching_environment
+from consul_docker_host.core.environment import BUILD, Environment, declared, fetching_environment
 from consul_docker_host.core.programs import python_program
 from consul_docker_host.core.report import say, stage
 from consul_docker_host.core.run import run

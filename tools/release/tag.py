@@ -1,9 +1,10 @@
 """Date a version in the checkout, and push its tag, by which the release workflow starts."""
 
+import shlex
 from datetime import date
 
 from consul_docker_host.core.errors import BuildError
-from consul_docker_host.core.run import command_line, follow
+from consul_docker_host.core.run import follow
 from consul_docker_host.core.workspace import PROJECT, Workspace, write_text
 from tools.release.notes import date_unreleased
 from tools.release.status import BRANCH, Candidate
@@ -31,11 +32,11 @@ def publish(work: Workspace, candidate: Candidate, day: date) -> str:
         undo = "; git reset --hard HEAD~1"
     git(work, "tag", "--annotate", f"--message={PROJECT} {version}", tag, hint="see above")
     push = ("push", "--atomic", "origin", BRANCH, tag)
-    git(work, *push, hint=f"{command_line(['git', *push])} repeats it; git tag --delete {tag}{undo} takes it back")
+    git(work, *push, hint=f"{shlex.join(['git', *push])} repeats it; git tag --delete {tag}{undo} takes it back")
     return tag
 
 
 def git(work: Workspace, *arguments: str, hint: str) -> None:
     """Run git as the user would, with the user's keys and agents; BuildError with the hint if it fails."""
     if code := follow(["git", *arguments], cwd=work.root, timeout=GIT_SECONDS):
-        raise BuildError(f"{command_line(['git', *arguments])}: exited with {code}", hint=hint)
+        raise BuildError(f"{shlex.join(['git', *arguments])}: exited with {code}", hint=hint)

@@ -4,7 +4,6 @@ import os
 import re
 import tempfile
 from collections.abc import Iterator
-from dataclasses import dataclass
 from pathlib import Path
 
 from consul_docker_host.backends.nfpm import BUILD_HOST, script_texts
@@ -13,7 +12,7 @@ from consul_docker_host.core.programs import Fpm
 from consul_docker_host.core.run import find_program, run
 from consul_docker_host.package import changelog, control
 from consul_docker_host.package.description import Format
-from consul_docker_host.package.plan import Plan
+from consul_docker_host.package.plan import Plan, finish_folders
 
 # Complete scripts only: --deb-systemd*, --after-upgrade and --deb-after-purge wrap them in templates that fail on
 # abort-upgrade, ignore triggers, enable disabled units again and lose the purge script (fpm #1472).
@@ -48,32 +47,25 @@ RPM_DEFINES = (
 )
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class FpmBackend:
-    """Build packages with fpm, which runs tools of the system."""
-
-    fpm: Fpm
-    name: str = "fpm"
-
-    def build(self, plan: Plan, package_format: Format, out: Path) -> None:
-        """Write the package to ``out``."""
-        _require_tools(plan, package_format)
-        # fpm and rpmbuild pass their working directory to shells unquoted.
-        usual = tempfile.gettempdir()
-        with tempfile.TemporaryDirectory(prefix="fpm-", dir=usual if PLAIN_PATH.fullmatch(usual) else PLAIN) as name:
-            folder = Path(name)
-            write_root(plan, package_format, folder / "root")
-            for file, content in side_files(plan).items():
-                (folder / file).write_text(content)
-            for script, content in script_texts(plan, package_format).items():
-                # rpmbuild expands macros in the scripts that fpm copies into the spec file.
-                text = content.replace("%", "%%") if package_format == "rpm" else content
-                (folder / script).write_text(text)
-            # fpm creates its working directory below TMPDIR and rpmbuild reads ~/.rpmmacros: neither may be the user's.
-            environment = {"SOURCE_DATE_EPOCH": str(plan.epoch), "TMPDIR": name, "HOME": name, **self.fpm.environment}
-            # rpmbuild spends half of its time on guessing each file's type with libmagic, for a field that nfpm omits.
-            environment["MAGIC"] = str(folder / "types")
-            run([str(self.fpm.program), *fpm_arguments(plan, package_format, folder, out)], cwd=folder, env=environment)
+def build_with_fpm(fpm: Fpm, plan: Plan, package_format: Format, out: Path) -> None:
+    """Write the package to ``out``."""
+    _require_tools(plan, package_format)
+    # fpm and rpmbuild pass their working directory to shells unquoted.
+    usual = tempfile.gettempdir()
+    with tempfile.TemporaryDirectory(prefix="fpm-", dir=usual if PLAIN_PATH.fullmatch(usual) else PLAIN) as name:
+        folder = Path(name)
+        write_root(plan, package_format, folder / "root")
+        for file, content in side_files(plan).items():
+            (folder / file).write_text(content)
+        for script, content in script_texts(plan, package_format).items():
+            # rpmbuild expands macros in the scripts that fpm copies into the spec file.
+            text = content.replace("%", "%%") if package_format == "rpm" else content
+            (folder / script).write_text(text)
+        # fpm creates its working directory below TMPDIR and rpmbuild reads ~/.rpmmacros: neither may be the user's.
+        environment = {"SOURCE_DATE_EPOCH": str(plan.epoch), "TMPDIR": name, "HOME": name, **fpm.environment}
+        # rpmbuild spends half of its time on guessing each file's type with libmagic, for a field that nfpm omits.
+        environment["MAGIC"] = str(folder / "types")
+        run([str(fpm.program), *fpm_arguments(plan, package_format, folder, out)], cwd=folder, env=environment)
 
 
 def _require_tools(plan: Plan, package_format: Format) -> None:
@@ -98,14 +90,7 @@ def write_root(plan: Plan, package_format: Format, root: Path) -> None:
         else:
             (plan.tree / entry.path).copy(path).chmod(entry.mode)
         os.utime(path, (plan.epoch, plan.epoch), follow_symlinks=False)
-    modes = {root / path: mode for path, mode in plan.folders_for(package_format)}
-    for path in modes:
-        path.mkdir(parents=True, exist_ok=True)
-    # mkdir gave each directory a mode by the caller's umask, and the time of the build.
-    for path in (root, *root.rglob("*")):
-        if not path.is_symlink() and path.is_dir():
-            path.chmod(modes.get(path, 0o755))
-            os.utime(path, (plan.epoch, plan.epoch))
+    finish_folders(root, plan.folders_for(package_format), plan.epoch)
 
 
 def side_files(plan: Plan) -> dict[str, str]:
@@ -140,17 +125,8 @@ def deb_arguments(plan: Plan, folder: Path) -> list[str]:
     """Return the arguments that only a deb takes; the complete control file is ours."""
     compression, level = COMPRESSIONS[plan.compression]
     arguments = ["--deb-custom-control", str(folder / "control"), "--deb-changelog", str(folder / "changelog.deb")]
-    arguments += [
-        "--deb-compression",
-        compression,
-        "--deb-compression-level",
-        level,
-        "--deb-no-default-config-files",
-        "--deb-user",
-        "root",
-        "--deb-group",
-        "root",
-    ]
+    arguments += ["--deb-compression", compression, "--deb-compression-level", level]
+    arguments += ["--deb-no-default-config-files", "--deb-user", "root", "--deb-group", "root"]
     for directive, path in plan.triggers():
         arguments += [f"--deb-{directive}", path]
     return arguments
@@ -161,14 +137,8 @@ def rpm_arguments(plan: Plan, folder: Path) -> Iterator[str]:
     # md5 digests break hosts in FIPS mode.
     yield from ("--iteration", plan.revision, "--rpm-summary", plan.summary, "--rpm-digest", "sha256")
     yield from ("--rpm-compression-level", COMPRESSIONS[plan.compression][1])
-    yield from (
-        "--rpm-os",
-        "linux",
-        "--rpm-compression",
-        plan.compression,
-        "--rpm-changelog",
-        str(folder / "changelog.rpm"),
-    )
+    yield from ("--rpm-os", "linux", "--rpm-compression", plan.compression)
+    yield from ("--rpm-changelog", str(folder / "changelog.rpm"))
     for definition in RPM_DEFINES:
         yield from ("--rpm-rpmbuild-define", definition)
     for relation in plan.relations.named("depends", "rpm"):

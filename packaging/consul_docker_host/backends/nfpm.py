@@ -2,7 +2,6 @@
 
 import json
 import tempfile
-from dataclasses import dataclass
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any
@@ -11,7 +10,7 @@ from consul_docker_host.backends.deb_members import fill_files, pack_files
 from consul_docker_host.core.programs import python_program
 from consul_docker_host.core.run import run
 from consul_docker_host.package import changelog, control
-from consul_docker_host.package.description import Format
+from consul_docker_host.package.description import Format, Relations
 from consul_docker_host.package.plan import Entry, Plan
 
 SCRIPTS: dict[Format, dict[str, str]] = {
@@ -34,41 +33,26 @@ DOCUMENTATION = ("usr/share/doc/", "usr/share/man/")
 SCRIPT_INTERPRETER = "/bin/sh"
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class NfpmBackend:
-    """Build packages with nfpm."""
-
-    name: str = "nfpm"
-
-    def build(self, plan: Plan, package_format: Format, out: Path) -> None:
-        """Write the package to ``out``."""
-        program = python_program("nfpm")
-        is_gzip_deb = (package_format, plan.compression) == ("deb", "gzip")
-        is_hollow = is_gzip_deb and plan.installed_size("deb") > LARGEST_IN_MEMORY
-        with tempfile.TemporaryDirectory(prefix="nfpm-") as folder:
-            for script, text in script_texts(plan, package_format).items():
-                Path(folder, script).write_text(text)
-            history = changelog.as_chglog(plan.releases, maintainer=plan.maintainer, revision=plan.revision)
-            Path(folder, CHANGELOG).write_text(history)
-            config, options = Path(folder, "nfpm.json"), configuration(plan, package_format, Path(folder))
-            if is_hollow:
-                _empty_files(options["contents"], Path(folder, "empty"))
-            config.write_text(json.dumps(options))
-            argv = [
-                str(program),
-                "package",
-                "--config",
-                str(config),
-                "--packager",
-                package_format,
-                "--target",
-                str(out),
-            ]
-            run(argv, cwd=plan.tree, env={"SOURCE_DATE_EPOCH": str(plan.epoch)})
+def build_with_nfpm(plan: Plan, package_format: Format, out: Path) -> None:
+    """Write the package to ``out``."""
+    program = python_program("nfpm")
+    is_gzip_deb = (package_format, plan.compression) == ("deb", "gzip")
+    is_hollow = is_gzip_deb and plan.installed_size("deb") > LARGEST_IN_MEMORY
+    with tempfile.TemporaryDirectory(prefix="nfpm-") as folder:
+        for script, text in script_texts(plan, package_format).items():
+            Path(folder, script).write_text(text)
+        history = changelog.as_chglog(plan.releases, maintainer=plan.maintainer, revision=plan.revision)
+        Path(folder, CHANGELOG).write_text(history)
+        config, options = Path(folder, "nfpm.json"), configuration(plan, package_format, Path(folder))
         if is_hollow:
-            fill_files(out, plan)
-        elif package_format == "deb" and plan.compression == "xz":
-            pack_files(out)
+            _empty_files(options["contents"], Path(folder, "empty"))
+        config.write_text(json.dumps(options))
+        argv = [program, "package", "--config", str(config), "--packager", package_format, "--target", str(out)]
+        run(argv, cwd=plan.tree, env={"SOURCE_DATE_EPOCH": str(plan.epoch)})
+    if is_hollow:
+        fill_files(out, plan)
+    elif package_format == "deb" and plan.compression == "xz":
+        pack_files(out)
 
 
 def _empty_files(listed: list[dict[str, Any]], empty: Path) -> None:
@@ -96,15 +80,7 @@ def configuration(plan: Plan, package_format: Format, folder: Path) -> dict[str,
         "description": control.long_description(plan) if package_format == "deb" else control.rpm_description(plan),
         "mtime": stamp,
         "umask": 0o022,
-        "depends": [
-            *plan.relations.named("depends", package_format),
-            *([SCRIPT_INTERPRETER] if package_format == "rpm" else []),
-        ],
-        "recommends": plan.relations.named("recommends", package_format),
-        "suggests": plan.relations.named("suggests", package_format),
-        "conflicts": plan.relations.named("conflicts", package_format),
-        "provides": plan.relations.named("provides", package_format),
-        "replaces": plan.relations.named("replaces", package_format),
+        **{name: list(plan.relations.named(name, package_format)) for name in Relations.model_fields},
         "disable_globbing": True,
         "contents": contents(plan, package_format, stamp),
         "scripts": {
@@ -113,7 +89,10 @@ def configuration(plan: Plan, package_format: Format, folder: Path) -> dict[str,
             if name in SCRIPTS[package_format]
         },
     }
-    return config | (deb_options(plan) if package_format == "deb" else rpm_options(plan, folder))
+    if package_format == "deb":
+        return config | deb_options(plan)
+    config["depends"].append(SCRIPT_INTERPRETER)
+    return config | rpm_options(plan, folder)
 
 
 def script_texts(plan: Plan, package_format: Format) -> dict[str, str]:

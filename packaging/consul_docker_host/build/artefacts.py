@@ -1,18 +1,26 @@
 """Build the artefacts from the settings: all are written beside dist/ and renamed once every one is complete."""
 
+import signal
 from collections.abc import Collection, Iterator, Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor, wait
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
-from consul_docker_host.backends import Choice
+from consul_docker_host.backends import Backend
 from consul_docker_host.build import last
 from consul_docker_host.core.invocation import command
-from consul_docker_host.core.moving import move_file
 from consul_docker_host.core.report import fitted, say, stage, table, warn_fitted
-from consul_docker_host.core.run import end_running
-from consul_docker_host.core.workspace import Workspace, content_key, file_digest, fresh_folder, only_one
+from consul_docker_host.core.run import interrupt
+from consul_docker_host.core.workspace import (
+    Workspace,
+    content_key,
+    file_digest,
+    fresh_folder,
+    move_file,
+    only_one,
+    write_text,
+)
 from consul_docker_host.package import control
 from consul_docker_host.package.advice import list_advice
 from consul_docker_host.package.application_review import review
@@ -42,10 +50,9 @@ type Downloads = Mapping[Format, installer.Download]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Artefact:
-    """One file for dist/: its name there, its source, the program that writes it, its mode bits, and its use."""
+    """One file for dist/: its name there, the program that writes it, its mode bits, and its use."""
 
     name: str
-    source: str
     maker: str
     mode: int = 0o644
     use: str = ""
@@ -55,7 +62,7 @@ def build(
     work: Workspace,
     settings: Settings,
     *,
-    choice: Choice,
+    backend: Backend,
     targets: tuple[str, ...],
     key: str,
     origin: str = NOTHING_GIVEN.summary,
@@ -82,8 +89,8 @@ def build(
         former = last.last_build(work)
         tree = tree_key(plan)
         with fresh_folder(work) as beside:
-            with stage(f"validating, and {choice.backend.name} writes {', '.join(targets)}"):
-                artefacts, answers = make_artefacts(work, plans, choice, targets, beside)
+            with stage(f"validating, and {backend.name} writes {', '.join(targets)}"):
+                artefacts, answers = make_artefacts(work, plans, backend, targets, beside)
                 was_built = former is not None and INSTALLER in former.outputs
                 is_wanted = "cloud-init" in targets or was_built
                 same = [name for name, key in former.trees.items() if key == tree] if former else []
@@ -93,7 +100,7 @@ def build(
             if lacks_inline:
                 (work.dist / INLINE_SNIPPET).unlink(missing_ok=True)
             modes = {artefact.name: artefact.mode for artefact in artefacts}
-            outputs = replace_artefacts(work, list(modes), beside, former, modes)
+            outputs = replace_artefacts(work, modes, beside, former)
         trees = {name: former.trees.get(name, "") for name in outputs} if former else {}
         trees |= dict.fromkeys((artefact.name for artefact in artefacts), tree)
         # Most users have no host from user data, so only a build of nothing else gives advice for such hosts.
@@ -101,7 +108,7 @@ def build(
         lines = tuple(list_advice(settings, has_standalone=False, is_for_user_data=is_for_user_data))
         lines += plan.notes
         lines += (*reviewed.lines, *of_applications.lines)
-        lines += (*summary(work, artefacts, answers, choice), *leftovers(work, trees, tree))
+        lines += (*summary(work, artefacts, answers, backend), *leftovers(work, trees, tree))
         if is_wanted and (reason := _why_no_snippet(work, plan, downloads)):
             lines += (f"{work.shown(work.dist)}/{PACKAGE_SNIPPET} was not built: {reason}",)
         if lacks_inline:
@@ -112,7 +119,7 @@ def build(
         built = last.Built(
             key=key,
             settings=origin,
-            report=as_report(work, artefacts, answers, choice, outputs, origin),
+            report=as_report(work, artefacts, answers, backend, outputs, origin),
             lines=lines,
             outputs=outputs,
             outside=outside,
@@ -163,7 +170,7 @@ def as_report(
     work: Workspace,
     artefacts: Sequence[Artefact],
     answers: Sequence[Answer],
-    choice: Choice,
+    backend: Backend,
     outputs: Mapping[str, str],
     origin: str,
 ) -> dict[str, Any]:
@@ -171,7 +178,7 @@ def as_report(
     return {
         "version": 1,
         "settings": origin,
-        "backend": choice.backend.name,
+        "backend": backend.name,
         "artefacts": [
             {
                 "path": str(work.dist / artefact.name),
@@ -188,16 +195,14 @@ def as_report(
 
 
 def make_artefacts(
-    work: Workspace, plans: Sequence[Plan], choice: Choice, targets: tuple[str, ...], folder: str
+    work: Workspace, plans: Sequence[Plan], backend: Backend, targets: tuple[str, ...], folder: str
 ) -> tuple[list[Artefact], tuple[Answer, ...]]:
     """Write the targets into ``folder``, and return the artefacts and the validators' answers.
 
     The packages are written while the plans are validated, because most builds find no mistake; a mistake ends the
     programs that write them. The snippets are built from the first plan.
     """
-    formats_wanted: list[Format] = [target for target in ("deb", "rpm") if target in targets]
-    wanted = [(plan, package_format) for plan in plans for package_format in formats_wanted]
-    backend = choice.backend
+    wanted = [(plan, package_format) for plan in plans for package_format in FORMATS if package_format in targets]
     with ThreadPoolExecutor(max_workers=2) as pool:
         running = [
             pool.submit(backend.build, plan, package_format, Path(folder, control.artefact_name(plan, package_format)))
@@ -205,18 +210,17 @@ def make_artefacts(
         ]
         try:
             answers = validate_tree(*plans)
-            made = list(_cloud_init(work, plans[0], Path(folder))) if "cloud-init" in targets else []
+            texts = cloudinit.snippets(plans[0], work.packaging / "cloud-init") if "cloud-init" in targets else {}
+            made = [_write_snippet(Path(folder), f"cloud-init/{name}", text) for name, text in texts.items()]
             for job in running:
                 job.result()
         except BaseException:
-            # The pool waits for its threads, and a thread may be about to start a program: repeat until all have ended.
-            while wait(running, timeout=0.05).not_done:
-                end_running()
+            # The pool would wait for its threads.
+            interrupt(running, signal.SIGTERM)
             raise
     packages = [
         Artefact(
             name=control.artefact_name(plan, package_format),
-            source=f"{len(plan.entries_for(package_format))} files",
             maker=backend.name,
             use=MANAGERS[package_format],
         )
@@ -225,13 +229,9 @@ def make_artefacts(
     return packages + made, answers
 
 
-def _cloud_init(work: Workspace, plan: Plan, folder: Path) -> Iterator[Artefact]:
-    for name, text in cloudinit.snippets(plan, work.packaging / "cloud-init").items():
-        cloudinit.write_snippet(text, folder / "cloud-init" / name)
-        source = f"{len(cloudinit.inline_files(plan))} files" if name == "inline.yaml" else "repository"
-        yield Artefact(
-            name=f"cloud-init/{name}", source=source, maker=f"PyYAML; {clouds.verdict(text)}", use=clouds.use(text)
-        )
+def _write_snippet(folder: Path, name: str, text: str, *, note: str = "") -> Artefact:
+    write_text(folder / name, text)
+    return Artefact(name=name, maker=f"PyYAML; {clouds.verdict(text)}{note}", use=f"{clouds.use(text)}{note}")
 
 
 def make_downloaders(work: Workspace, plan: Plan, folder: Path, downloads: Downloads) -> Iterator[Artefact]:
@@ -244,19 +244,11 @@ def make_downloaders(work: Workspace, plan: Plan, folder: Path, downloads: Downl
     if installer.is_signed(plan):
         plan = replace(plan, package_url="")
     else:
-        yield _package_snippet(work, plan, folder, downloads)
+        text = cloudinit.package_snippet(plan, work.packaging / "cloud-init", downloads)
+        missing = "".join(f"; {name} hosts refuse it: dist/ has no {name}" for name in FORMATS if name not in downloads)
+        yield _write_snippet(folder, PACKAGE_SNIPPET, text, note=missing)
     (folder / INSTALLER).write_text(installer.package_installer(plan, work.packaging / "cloud-init", downloads))
-    source = " and ".join(downloads)
-    yield Artefact(name=INSTALLER, source=source, maker="installs Docker and Consul too", mode=0o755, use="a new host")
-
-
-def _package_snippet(work: Workspace, plan: Plan, folder: Path, downloads: Downloads) -> Artefact:
-    text = cloudinit.package_snippet(plan, work.packaging / "cloud-init", downloads)
-    cloudinit.write_snippet(text, folder / PACKAGE_SNIPPET)
-    missing = "".join(f"; {name} hosts refuse it: dist/ has no {name}" for name in FORMATS if name not in downloads)
-    maker = f"PyYAML; {clouds.verdict(text)}{missing}"
-    use = f"{clouds.use(text)}{missing}"
-    return Artefact(name=PACKAGE_SNIPPET, source=" and ".join(downloads), maker=maker, use=use)
+    yield Artefact(name=INSTALLER, maker="installs Docker and Consul too", mode=0o755, use="a new host")
 
 
 def _why_no_snippet(work: Workspace, plan: Plan, downloads: Downloads) -> str:
@@ -284,12 +276,13 @@ def downloads_of(work: Workspace, plan: Plan, left: Collection[str], folder: Pat
 
 
 def replace_artefacts(
-    work: Workspace, names: list[str], beside: str, former: last.Built | None, modes: Mapping[str, int] | None = None
+    work: Workspace, modes: Mapping[str, int], beside: str, former: last.Built | None
 ) -> dict[str, str]:
     """Move the artefacts into dist/, write SHA256SUMS, and remove outdated artefacts; return each output's SHA-256.
 
-    Artefacts of other targets are kept, in dist/ and in SHA256SUMS.
+    ``modes`` has the mode bits of each by its name. Artefacts of other targets are kept, in dist/ and in SHA256SUMS.
     """
+    names = list(modes)
     others = [name for name in (former.outputs if former else ()) if name not in names and name != SUMS]
     targets = {target_of(name) for name in names}
     kept = [name for name in others if target_of(name) not in targets and (work.dist / name).is_file()]
@@ -303,7 +296,7 @@ def replace_artefacts(
     for name in names:
         (work.dist / name).parent.mkdir(parents=True, exist_ok=True)
     for name in (*names, SUMS):
-        Path(beside, name).chmod((modes or {}).get(name, 0o644))
+        Path(beside, name).chmod(modes.get(name, 0o644))
         move_file(Path(beside, name), work.dist / name)
     for name in {*others, *OBSOLETE} - set(kept):
         (work.dist / name).unlink(missing_ok=True)
@@ -317,14 +310,19 @@ def target_of(name: str) -> str:
     return "cloud-init" if name.startswith("cloud-init/") else Path(name).suffix.lstrip(".")
 
 
-def summary(work: Workspace, artefacts: list[Artefact], answers: tuple[Answer, ...], choice: Choice) -> tuple[str, ...]:
+def summary(
+    work: Workspace, artefacts: list[Artefact], answers: tuple[Answer, ...], backend: Backend
+) -> tuple[str, ...]:
     """Return the lines that list the artefacts, the backend and the validators."""
     rows = [
         (work.shown(work.dist / artefact.name), _size(work.dist / artefact.name), artefact.use)
         for artefact in artefacts
     ]
-    backend = f"backend: {choice.backend.name} ({choice.reason})"
-    return (backend, *verdict_lines(answers), *table(("made", "size", "for"), rows))
+    return (
+        f"backend: {backend.name} ({backend.reason})",
+        *verdict_lines(answers),
+        *table(("made", "size", "for"), rows),
+    )
 
 
 def _size(path: Path) -> str:

@@ -7,11 +7,11 @@ import json
 import os
 import sys
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from dataclasses import asdict, dataclass, field
+from dataclasses import asdict, dataclass, field, fields
 from pathlib import Path
-from typing import Any
+from typing import Any, get_origin
 
-from consul_docker_host.compose.project_name import VARIABLE, name_in_env_file
+from consul_docker_host.compose.variables import VARIABLE, name_in_env_file
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.invocation import command
 from consul_docker_host.core.programs import compose_programs, find_fpm, find_validator
@@ -102,23 +102,11 @@ def last_build(work: Workspace) -> Built | None:
     """Return the remembered build, or None if there is no readable record."""
     try:
         state = json.loads(state_file(work).read_text())
-        return Built(
-            key=state["key"],
-            settings=state["settings"],
-            report=dict(state["report"]),
-            lines=tuple(state["lines"]),
-            outputs=dict(state["outputs"]),
-            outside=dict(state["outside"]),
-            trees=dict(state["trees"]),
-            overlays=dict(state.get("overlays", {})),
-            inputs=dict(state.get("inputs", {})),
-            tree=state.get("tree", ""),
-            images=tuple(state.get("images", ())),
-            excludes=dict(state.get("excludes", {})),
-            names=dict(state.get("names", {})),
-            warnings=tuple(state.get("warnings", ())),
-        )
-    except OSError, ValueError, KeyError, TypeError:
+        # JSON has lists for tuples. The record of an earlier release lacks the fields that have defaults.
+        containers: dict[object, type] = {tuple: tuple, Mapping: dict}
+        kinds = {each.name: containers.get(get_origin(each.type), str) for each in fields(Built)}
+        return Built(**{name: kind(state[name]) for name, kind in kinds.items() if name in state})
+    except OSError, ValueError, TypeError:
         return None
 
 

@@ -19,7 +19,7 @@ from consul_docker_host.package.advice import list_advice
 from consul_docker_host.package.plans import make_plan
 from consul_docker_host.package.standalone import UnsupportedError
 from consul_docker_host.package.standalone_settings import with_host_keys
-from consul_docker_host.settings.host_values import (
+from consul_docker_host.settings.host_keys import (
     host_values,
     refuse_join_conflicts,
     refuse_keyless_cluster,
@@ -28,8 +28,7 @@ from consul_docker_host.settings.host_values import (
 )
 from consul_docker_host.settings.model import Settings
 from consul_docker_host.snippets import cloudinit, clouds, standalone
-from consul_docker_host.snippets.own_config import read_own_config
-from consul_docker_host.snippets.user_data import SETTINGS_FILE, clashes, has_settings_file, joined
+from consul_docker_host.snippets.user_data import SETTINGS_FILE, clashes, has_settings_file, joined, read_own_config
 
 FAMILIES = {name.removesuffix(".yaml"): family for family, name in standalone.NAMES.items()}
 SNIPPETS = ("repository", "package", "inline", *FAMILIES)

@@ -10,7 +10,7 @@ from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.settings.sources import Given, project_file
 lazy from consul_docker_host.commands.inventory_keys import lines
 lazy from consul_docker_host.package.applications import needs_of
-lazy from consul_docker_host.project.secret_files import ignore_secrets
+lazy from consul_docker_host.project.start import ignore_secrets
 lazy from consul_docker_host.settings.load import load_settings
 lazy from pyinfra_deploy import launch
 lazy from pyinfra_deploy.new_inventory import make_inventory

@@ -16,7 +16,7 @@ lazy from consul_docker_host import image
 lazy from consul_docker_host.consul_release.download import download_release, version_of
 lazy from consul_docker_host.consul_release.index import release_of
 lazy from consul_docker_host.consul_release.release import package_of, package_of_archive
-lazy from consul_docker_host.core.moving import move_file
+lazy from consul_docker_host.core.workspace import move_file
 lazy from consul_docker_host.image import ami, ami_options, containers, provision
 lazy from consul_docker_host.image.declared import naming_settings, overridden
 lazy from consul_docker_host.image.manifest import differences, read_manifest
@@ -30,9 +30,8 @@ lazy from consul_docker_host.image.request import (
 lazy from consul_docker_host.image.sudo import for_project_owner
 lazy from consul_docker_host.image.trial import plan_trial
 lazy from consul_docker_host.package.applications import render_applications
-lazy from consul_docker_host.package.own_name import further_dependencies
 lazy from consul_docker_host.package.plan import Plan
-lazy from consul_docker_host.package.plans import make_plan
+lazy from consul_docker_host.package.plans import further_dependencies, make_plan
 lazy from consul_docker_host.settings.model import Image, Settings
 lazy from consul_docker_host.snippets import clouds
 lazy from consul_docker_host.snippets.confext import write_confext
@@ -79,14 +78,11 @@ def make_image(  # noqa: PLR0913 - one for each option
         declared, sources = chosen.image, settings.sources
     options = overridden(work, declared, flags)
     with naming_settings(sources, flags):
-        with mistakes.collected():
-            if accel not in ("tcg", "kvm"):
-                hint = "use tcg, which works everywhere, or kvm"
-                raise BuildError(f"--accel {accel}: unknown accelerator", hint=hint)
-        with mistakes.collected():
-            if cached and fresh:
-                reason = "--cached: cannot be combined with --fresh, which takes packages from the archive"
-                raise BuildError(reason, hint="leave one out")
+        if accel not in ("tcg", "kvm"):
+            mistakes.add(f"--accel {accel}: unknown accelerator", hint="use tcg, which works everywhere, or kvm")
+        if cached and fresh:
+            reason = "--cached: cannot be combined with --fresh, which takes packages from the archive"
+            mistakes.add(reason, hint="leave one out")
         with mistakes.collected():
             request, directories = _read_options(work, options)
         mistakes.errors += of_settings.errors

@@ -7,7 +7,7 @@ from consul_docker_host.core.report import say
 from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.settings.sources import NOTHING_GIVEN, Given
 lazy from consul_docker_host.project.start import schema_text, start_project
-lazy from consul_docker_host.settings.effective import effective_lines
+lazy from consul_docker_host.settings.load import effective_lines
 
 
 def init(*, pipeline: str = "") -> None:

@@ -2,7 +2,7 @@
 
 from collections.abc import Mapping
 
-from consul_docker_host.commands import acceptance, build, deploy, image, project, repository, verify
+from consul_docker_host.commands import acceptance, build, deploy, image, project, repository
 from consul_docker_host.commands.wiring import Command
 
 SHARED: Mapping[str, Command] = {
@@ -31,7 +31,7 @@ SHARED: Mapping[str, Command] = {
     "repo.withdraw": repository.withdraw,
     "setup.completion": build.setup_completion,
     "setup.fpm": build.setup_fpm,
-    "verify": verify.verify,
+    "verify": build.verify,
 }
 OF_USERS: Mapping[str, Command] = {
     **SHARED,

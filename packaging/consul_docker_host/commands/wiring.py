@@ -15,13 +15,22 @@ from invoke.context import Context
 from invoke.exceptions import Exit
 
 from consul_docker_host.commands.options import OptionTask, arguments_of, help_of, options_of
-from consul_docker_host.commands.systems import refuse_other_system
 from consul_docker_host.core.errors import BuildError, ReportedError, ReportedInterrupt, describe, was_interrupted
 from consul_docker_host.core.invocation import Invocation, command, invocation, started_as
 
 Command = Callable[..., None]
 # Invoke takes these letters for options of its own, even behind a task's name, so `deploy -d` would deploy.
 MISTAKABLE = {"-c": "channel", "-d": "dry", "-r": "region"}
+STARTS_HOSTS = "it runs Linux's Consul, and hosts in containers"
+# Why a task needs Linux. A name with a dot at its end stands for all tasks of that group.
+REASONS = {
+    "bench.": "it measures with Linux's tools",
+    "image": "it fills the image in namespaces",
+    "repo": "it replaces the repository with a system call of Linux",
+    "setup.system": "it installs Debian's packages",
+    "test": STARTS_HOSTS,
+    "test.": STARTS_HOSTS,
+}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -95,3 +104,15 @@ def _reported() -> Iterator[None]:
         if was_interrupted(error):
             raise Exit("interrupted: dist/ contains only finished artefacts", code=130) from None
         raise Exit(describe(error), code=1) from None
+
+
+def refuse_other_system(task: str) -> None:
+    """Raise BuildError if the task needs Linux, and this machine has another system."""
+    group = task.partition(".")[0]
+    reason = REASONS.get(task) or REASONS.get(f"{group}.")
+    system = sys.platform.replace("darwin", "macOS")
+    if reason and system != "linux":
+        raise BuildError(
+            f"this task needs Linux, not {system}: {reason}",
+            hint="run it in your pipeline, or in a virtual machine with Linux",
+        )

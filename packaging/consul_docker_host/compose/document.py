@@ -4,6 +4,7 @@ PyYAML's own loader follows YAML 1.1, in which `no` is false and `22:22` is a nu
 """
 
 import json
+import posixpath
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass, field, replace
@@ -36,6 +37,11 @@ class Value:
     text: str = ""
     items: tuple[Value, ...] = ()
     keys: dict[str, Value] = field(default_factory=dict)
+
+    @property
+    def path(self) -> str:
+        """The path that it names, relative to the project's directory unless it is absolute."""
+        return posixpath.normpath(posixpath.join(self.home, self.text))
 
     def get(self, key: str) -> Value:
         """Return the value of a key, which is empty if there is none."""

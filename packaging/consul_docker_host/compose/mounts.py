@@ -66,14 +66,18 @@ class Mount:
         return bool(self.path) and ("." in {self.path, path} or longer.startswith(shorter))
 
 
-def data_mounts(project: Project, values: Mapping[str, str]) -> Iterator[Mount]:
-    """Yield the mounts that keep data on a host, also of services with profiles, which a host may select."""
+def all_mounts(project: Project, values: Mapping[str, str]) -> Iterator[Mount]:
+    """Yield the mounts as their drivers make them, also of services with profiles, which a host may select."""
     for name, service in project.top.get("services").keys.items():
-        for written in mounts_of(name, service, values):
-            mount = with_driver(written, project.top, values)
-            is_data = mount.kind == "volume" or (mount.kind == "bind" and not NO_DATA.fullmatch(mount.source))
-            if mount.is_writable and is_data:
-                yield mount
+        yield from (_with_driver(each, project.top, values) for each in mounts_of(name, service, values))
+
+
+def data_mounts(project: Project, values: Mapping[str, str]) -> Iterator[Mount]:
+    """Yield the mounts that keep data on a host."""
+    for mount in all_mounts(project, values):
+        is_data = mount.kind == "volume" or (mount.kind == "bind" and not NO_DATA.fullmatch(mount.source))
+        if mount.is_writable and is_data:
+            yield mount
 
 
 def unmounted_databases(project: Project, values: Mapping[str, str]) -> Iterator[str]:
@@ -117,7 +121,7 @@ def _read(service: str, value: Value, values: Mapping[str, str]) -> Mount:
     )
 
 
-def with_driver(mount: Mount, top: Value, values: Mapping[str, str]) -> Mount:
+def _with_driver(mount: Mount, top: Value, values: Mapping[str, str]) -> Mount:
     """Return the mount of a named volume as what its driver's options make of it."""
     if mount.kind != "volume":
         return mount

@@ -73,7 +73,7 @@ def resolved_services(project: Project) -> dict[str, dict[str, object]]:
 
 
 def _resolved(value: Value) -> Iterator[dict[str, str]]:
-    address, published, target, protocol = _parts(value)
+    address, published, target, protocol = port_parts(value)
     pairs = [(published, target)]
     with contextlib.suppress(ValueError):
         if len(targets := _range(target)) > 1:
@@ -83,13 +83,14 @@ def _resolved(value: Value) -> Iterator[dict[str, str]]:
         yield dict(zip(PARTS, (address, *pair, protocol), strict=True))
 
 
-def _parts(value: Value) -> list[str]:
+def port_parts(value: Value) -> list[str]:
+    """Return the PARTS of an entry of ports, in the short syntax or the long one."""
     match = value.kind != "mapping" and SHORT.fullmatch(value.text)
     return [(match[key] or "") if match else value.get(key).text for key in PARTS]
 
 
 def _binding(service: str, value: Value) -> Binding | None:
-    parts = _parts(value)
+    parts = port_parts(value)
     if "$" in "".join((value.text, *parts)) or value.kind not in {"string", "number", "mapping"}:
         return None
     address, published, target, protocol = parts

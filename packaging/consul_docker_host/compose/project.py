@@ -65,7 +65,7 @@ class Project:
         """Return the path in the directory that a value names; empty if it is a host's path, or a mistake."""
         if not value.text or value.text.startswith(("/", "~", "git@")) or "$" in value.text or "://" in value.text:
             return ""
-        path = posixpath.normpath(posixpath.join(value.home, value.text))
+        path = value.path
         elsewhere = "or write the absolute path that it has on the hosts"
         if f"{path}/".startswith("../"):
             remedy = f"move it into {self.shown}, {elsewhere}"

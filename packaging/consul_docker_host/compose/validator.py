@@ -4,7 +4,6 @@ https://docs.docker.com/reference/cli/docker/compose/config/
 """
 
 import os
-import posixpath
 import re
 import tempfile
 from collections.abc import Iterable, Iterator, Mapping
@@ -14,9 +13,8 @@ from pathlib import Path
 
 from consul_docker_host.compose.document import Value
 from consul_docker_host.compose.project import ENV, Project
-from consul_docker_host.compose.project_name import VARIABLE
 from consul_docker_host.compose.shapes import HEALTHCHECK, PROJECT, SERVICE, UnknownKeyError, check_shape
-from consul_docker_host.compose.variables import substitute
+from consul_docker_host.compose.variables import VARIABLE, substitute
 from consul_docker_host.core.content import Content, read_content, write_content
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.programs import compose_programs
@@ -121,18 +119,13 @@ def _without_host_files(project: Project) -> dict[str, Content]:
     """Return the files with an empty one in place of each env file outside the project, which may have secrets."""
     files = dict(project.files)
     for each in env_files(project):
-        if "$" in each.text or each.text.startswith(("/", "~")) or path_in(each).startswith("../"):
+        if "$" in each.text or each.text.startswith(("/", "~")) or each.path.startswith("../"):
             name = each.place.removeprefix(f"{project.shown}/").rpartition(":")[0]
             pattern = rb"(?<![\w./-])%b(?![\w./-])" % re.escape(each.text.encode())
             if not re.search(pattern, project.read(name)):
                 raise BuildError(f"{each.place} names a file that only hosts have")
             files[name] = re.sub(pattern, os.devnull.encode(), read_content(files[name]))
     return files
-
-
-def path_in(value: Value) -> str:
-    """Return the path that a value names, relative to the project's directory unless it is absolute."""
-    return posixpath.normpath(posixpath.join(value.home, value.text))
 
 
 def _names(values: Iterable[Value]) -> set[str]:

@@ -1,14 +1,18 @@
-"""Replace the variables in a value of a Compose file.
+"""Replace the variables in a value of a Compose file, and read the project's name from a .env file.
 
+This module has no heavy imports, because a build that is up to date reads the name to find that out.
 https://docs.docker.com/reference/compose-file/interpolation/
 """
 
 import re
 from collections.abc import Mapping
+from pathlib import Path
 
 REFERENCE = re.compile(r"\$(?:\$|(?P<bare>[A-Za-z_]\w*)|\{(?:(?P<name>[A-Za-z_]\w*)(?P<sign>\}|:?[-+?]))?)", re.ASCII)
 # How a variable without a value begins in the result of `as_far_as_known`.
 UNKNOWN = "${"
+VARIABLE = "COMPOSE_PROJECT_NAME"
+ASSIGNMENT = re.compile(rf"""\s*(?:export\s+)?{VARIABLE}\s*[=:]\s*["']?([^\s"'#]*)""")
 
 
 def substitute(text: str, values: Mapping[str, str]) -> tuple[str, set[str]]:
@@ -58,3 +62,14 @@ def _closing(text: str) -> int:
         if not depth:
             return brace.start()
     return text.rindex("}")
+
+
+def name_in_env_file(directory: Path) -> tuple[int, str]:
+    """Return the line and the name that count in the directory's .env; 0 and no name if it sets none."""
+    path = directory / ".env"
+    try:
+        text = path.read_text(encoding="utf-8-sig", errors="replace") if path.is_file() else ""
+    except OSError:
+        text = ""
+    lines = enumerate(text.split("\n"), 1)
+    return max(((number, found[1]) for number, line in lines if (found := ASSIGNMENT.match(line))), default=(0, ""))

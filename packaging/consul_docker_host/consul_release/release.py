@@ -19,11 +19,10 @@ from consul_docker_host.core.architectures import ARCHITECTURES, architecture_of
 from consul_docker_host.core.download import check_digest, fetch, is_address
 from consul_docker_host.core.errors import BuildError, Mistakes
 from consul_docker_host.core.invocation import command
-from consul_docker_host.core.moving import move_file
 from consul_docker_host.core.report import say, stage, table, warn
 from consul_docker_host.core.run import run
 from consul_docker_host.core.versions import is_within
-from consul_docker_host.core.workspace import Workspace, fresh_folder, only_one
+from consul_docker_host.core.workspace import Workspace, fresh_folder, move_file, only_one
 from consul_docker_host.package import control
 from consul_docker_host.package.changelog import Release, read_changelog
 from consul_docker_host.package.description import FORMATS
@@ -86,7 +85,7 @@ def build_packages(
             verified = verified_archive(source, version, Path(key), Path(name))
             program, licence, day = unpack(verified)
         release = _official(version, day)
-        with only_one(work), fresh_folder(work) as folder, stage(f"{choice.backend.name} writes deb, rpm"):
+        with only_one(work), fresh_folder(work) as folder, stage(f"{choice.name} writes deb, rpm"):
             plan = make_consul_plan(
                 settings, work, program=program, licence=licence, release=release, architecture=verified.architecture
             )
@@ -95,14 +94,12 @@ def build_packages(
                 # HashiCorp's own debs have a revision, but our debs are native packages without one.
                 own = replace(plan, version=f"{version}-1") if package_format == "deb" else plan
                 path = Path(folder, control.artefact_name(own, package_format))
-                choice.backend.build(own, package_format, path)
+                choice.build(own, package_format, path)
                 path.chmod(0o644)
                 built.append(path)
             (work.dist / "consul").mkdir(exist_ok=True)
             placed = [move_file(path, work.dist / "consul" / path.name) for path in built]
-    rows = [
-        (f"dist/consul/{path.name}", f"{path.stat().st_size / 2**20:.1f} MiB", choice.backend.name) for path in placed
-    ]
+    rows = [(f"dist/consul/{path.name}", f"{path.stat().st_size / 2**20:.1f} MiB", choice.name) for path in placed]
     for line in table(("made", "size", "by"), rows):
         say(line)
     say(f"for internal use only: Consul's licence (BUSL) forbids publishing them; {command()} repo --with-consul")
@@ -191,7 +188,7 @@ def _write_deb(
         )
         own = replace(plan, version=f"{release.version}-1")
         path = folder / control.artefact_name(own, "deb")
-        choice.backend.build(own, "deb", path)
+        choice.build(own, "deb", path)
     return path
 
 

@@ -9,6 +9,7 @@ import functools
 import hashlib
 import os
 import re
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
@@ -92,6 +93,11 @@ def tagged_version(root: Path) -> str:
     return "+".join([tag["version"], ".".join(suffixes)] if suffixes else [tag["version"]])
 
 
+def ask_git(directory: Path, *arguments: str) -> str:
+    """Return git's output; it is empty without git, and outside a repository."""
+    return run(["git", *arguments], cwd=directory, check=False).stdout if find_program("git") else ""
+
+
 def _is_clone(root: Path) -> bool:
     """Return whether git can be asked. Without `.git`, it would answer for a repository that contains ``root``."""
     return bool(find_program("git")) and (root / ".git").exists()
@@ -110,7 +116,7 @@ def clean_commit(root: Path) -> str:
     changed = run(["git", "status", "--porcelain"], cwd=root, check=False)
     if changed.returncode or changed.stdout:
         return ""
-    return run(["git", "rev-parse", "--verify", "--quiet", "HEAD"], cwd=root, check=False).stdout.strip()
+    return ask_git(root, "rev-parse", "--verify", "--quiet", "HEAD").strip()
 
 
 def project_files(root: Path) -> list[str]:
@@ -120,33 +126,58 @@ def project_files(root: Path) -> list[str]:
         if listed.returncode == 0:
             # A file that was removed a moment ago is still in the index.
             return sorted(name for name in set(listed.stdout.split("\0")) if name and (root / name).is_file())
-    return sorted(walked(root))
+    return sorted(_walk_unignored(root))
 
 
-def walked(root: Path) -> list[str]:
-    """Return the same by walking the tree, with the few forms of patterns that our `.gitignore` has."""
-    ignore = root / ".gitignore"
-    lines = ignore.read_text().splitlines() if ignore.exists() else []
-    patterns = [line for line in lines if line and not line.startswith("#")]
-    names = []
-    for folder, folders, files in os.walk(root):
-        place = Path(folder).relative_to(root)
+def _walk_unignored(root: Path) -> Iterator[str]:
+    """Yield the same by walking the tree; only the `.gitignore` at its top counts."""
+    rules = _read_rules(root / ".gitignore")
+
+    def is_wanted(path: Path, *, is_directory: bool) -> bool:
+        rule = deciding_rule(rules, list(path.relative_to(root).parts), is_directory=is_directory)
+        return path.name != ".git" and (not rule or rule.startswith("!"))
+
+    for folder, folders, files in root.walk():
         # The walk goes into what is left here.
-        folders[:] = [
-            name for name in folders if name != ".git" and not is_ignored(place / name, patterns, is_folder=True)
-        ]
-        paths = [place / name for name in files if (root / place / name).is_file()]
-        names += [str(path) for path in paths if path != Path(".git") and not is_ignored(path, patterns)]
-    return names
+        folders[:] = [name for name in folders if is_wanted(folder / name, is_directory=True)]
+        paths = (folder / name for name in files if is_wanted(folder / name, is_directory=False))
+        yield from (str(path.relative_to(root)) for path in paths if path.is_file())
 
 
-def is_ignored(path: Path, patterns: list[str], *, is_folder: bool = False) -> bool:
-    """Return whether a pattern excludes a path: from the root where it has a slash within, else in every directory."""
-    for pattern in patterns:
-        if pattern.endswith("/") and not is_folder:
-            continue
-        plain = pattern.rstrip("/")
-        name = str(path) if "/" in plain else path.name
-        if fnmatch.fnmatchcase(name, plain.lstrip("/")):
+def is_ignored(project: Path, name: str) -> bool:
+    """Return whether the project's .gitignore files name a file, for a project that git cannot be asked about."""
+    parts = name.split("/")
+    rules = [_read_rules(project.joinpath(*parts[:depth], ".gitignore")) for depth in range(len(parts))]
+    for depth in range(1, len(parts) + 1):
+        nearest_first = reversed(range(depth))
+        found = (deciding_rule(rules[at], parts[at:depth], is_directory=depth < len(parts)) for at in nearest_first)
+        if not next(filter(None, found), "!").startswith("!"):
             return True
     return False
+
+
+def _read_rules(path: Path) -> list[str]:
+    try:
+        lines = path.read_text(encoding="utf-8-sig", errors="replace").splitlines()
+    except OSError:
+        return []
+    return [line.rstrip(" ") for line in lines if line.strip() and not line.startswith("#")]
+
+
+def deciding_rule(rules: Sequence[str], path: list[str], *, is_directory: bool) -> str:
+    """Return the rule that decides about a path, as in https://git-scm.com/docs/gitignore; empty if none does."""
+    for rule in reversed(rules):
+        if rule.endswith("/") and not is_directory:
+            continue
+        pattern = rule.removeprefix("!").removesuffix("/")
+        if _matches(path if "/" in pattern else path[-1:], pattern.removeprefix("/").split("/")):
+            return rule
+    return ""
+
+
+def _matches(path: list[str], pattern: list[str]) -> bool:
+    if not path or not pattern:
+        return not path and not pattern
+    if pattern[0] == "**":
+        return len(pattern) == 1 or any(_matches(path[start:], pattern[1:]) for start in range(len(path)))
+    return fnmatch.fnmatchcase(path[0], pattern[0]) and _matches(path[1:], pattern[1:])

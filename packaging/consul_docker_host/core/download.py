@@ -26,7 +26,8 @@ def fetch(url: str, target: Path, *, connect: float = CONNECT_SECONDS, seconds: 
         raise ValueError(f"{url}: neither http nor https")
     deadline = time.monotonic() + seconds
     try:
-        with _opener().open(url, timeout=connect) as answer, target.open("wb") as file:
+        opener = urllib.request.build_opener(urllib.request.ProxyHandler(proxy.by_scheme()))
+        with opener.open(url, timeout=connect) as answer, target.open("wb") as file:
             while chunk := answer.read(CHUNK):
                 file.write(chunk)
                 if time.monotonic() > deadline:
@@ -44,11 +45,6 @@ def fetch(url: str, target: Path, *, connect: float = CONNECT_SECONDS, seconds: 
             "the proxy or the address is malformed" if may_quote else f"{type(error).__name__}: {error}"
         ) from None
     return target
-
-
-def _opener() -> urllib.request.OpenerDirector:
-    """Return an opener for the environment's proxies."""
-    return urllib.request.build_opener(urllib.request.ProxyHandler(proxy.by_scheme()))
 
 
 def check_digest(file: Path, *, name: str, sums: Path, source: str, hint: str) -> None:

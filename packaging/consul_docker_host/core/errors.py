@@ -51,7 +51,11 @@ class Mistakes:
             yield
         except BuildError as error:
             # A copy is kept, because the error's traceback would keep files and connections open.
-            self.errors.append(BuildError(error.message, hint=error.hint))
+            self.add(error.message, hint=error.hint)
+
+    def add(self, message: str, *, hint: str = "") -> None:
+        """Keep an error for later."""
+        self.errors.append(BuildError(message, hint=hint))
 
     def refuse(self) -> None:
         """Raise one BuildError with every collected error, in order; do nothing if there is none."""

@@ -5,6 +5,7 @@ This module has no heavy imports, because a build that is up to date uses it as 
 
 import contextlib
 import os
+import re
 import shutil
 import sys
 import tempfile
@@ -131,3 +132,10 @@ def python_program(name: str) -> str:
         hint = "use ./inv, or: pip install --no-deps -r locks/build.txt -r locks/test.txt"
         raise BuildError(f"{name} is missing from this environment", hint=hint)
     return str(program)
+
+
+def offered(*names: str) -> list[str]:
+    """Return those of these packages that apt's lists have; none on a machine without apt."""
+    shown = run(["apt-cache", "show", *names], check=False).stdout if find_program("apt-cache") else ""
+    found = re.findall(r"^Package: (.+)", shown, re.MULTILINE)
+    return [name for name in names if name in found]

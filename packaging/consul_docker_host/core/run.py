@@ -89,11 +89,6 @@ def network_environment() -> dict[str, str]:
     return {name: value for name, value in os.environ.items() if name.lower() in NETWORK}
 
 
-def command_line(argv: Sequence[str]) -> str:
-    """Return the command quoted for a shell, so that it can be copied from an error."""
-    return shlex.join(argv)
-
-
 def run(
     argv: Sequence[str],
     *,
@@ -110,16 +105,18 @@ def run(
     its last 20 lines; a program that is missing or runs longer than ``timeout`` seconds always does.
     """
     try:
-        returncode, stdout, stderr = _run_to_end(list(argv), cwd, base_environment(env), stdin.encode(), timeout)
+        pipes = dict.fromkeys(("stdin", "stdout", "stderr"), subprocess.PIPE)
+        with _supervised(argv, cwd=cwd, env=base_environment(env), umask=0o022, **pipes) as process:
+            stdout, stderr = process.communicate(stdin.encode(), timeout=timeout)
     except FileNotFoundError as error:
         raise BuildError(f"{argv[0]}: {error.strerror}", hint=hint or "install it, or put it on the PATH") from error
     except OSError as error:  # no permission, or a program of another architecture
         raise BuildError(f"{argv[0]}: {error.strerror}", hint=hint) from error
     except subprocess.TimeoutExpired as error:
-        raise BuildError(f"{argv[0]}: timed out after {timeout:g} s: {command_line(argv)}", hint=hint) from error
+        raise BuildError(f"{argv[0]}: timed out after {timeout:g} s: {shlex.join(argv)}", hint=hint) from error
     result = Result(
         argv=tuple(argv),
-        returncode=returncode,
+        returncode=process.returncode,
         stdout=stdout.decode(errors="replace"),
         stderr=proxy.masked(stderr.decode(errors="replace"), env or {}),
     )
@@ -128,30 +125,19 @@ def run(
     return result
 
 
-def _run_to_end(
-    argv: list[str], cwd: Path | None, env: dict[str, str], stdin: bytes, timeout: float
-) -> tuple[int, bytes, bytes]:
+@contextlib.contextmanager
+def _supervised(argv: Sequence[str], **options: Any) -> Iterator[subprocess.Popen[bytes]]:
+    """Start a program away from our terminal; an error in the block ends it, and so does `end_running`."""
     # In a process group of its own the program can be ended together with everything that it has started.
-    process = subprocess.Popen(
-        argv,
-        cwd=cwd,
-        env=env,
-        stdin=subprocess.PIPE,
-        stdout=subprocess.PIPE,
-        stderr=subprocess.PIPE,
-        umask=0o022,
-        process_group=0,
-    )
-    with process:
+    with subprocess.Popen(list(argv), process_group=0, **options) as process:
         _running.add(process)
         try:
-            stdout, stderr = process.communicate(stdin, timeout=timeout)
+            yield process
         except BaseException:
             _end(process)
             raise
         finally:
             _running.discard(process)
-    return process.returncode, stdout, stderr
 
 
 def end_running(first: signal.Signals = signal.SIGTERM) -> None:
@@ -173,7 +159,7 @@ def _end(process: subprocess.Popen[bytes], first: signal.Signals = signal.SIGTER
 def failure_text(result: Result) -> str:
     """Return the failed command, its exit code and its last lines."""
     tail = "\n".join("    " + line for line in result.output.splitlines()[-TAIL_LINES:])
-    text = f"{result.argv[0]} exited with {result.returncode}: {command_line(result.argv)}"
+    text = f"{result.argv[0]} exited with {result.returncode}: {shlex.join(result.argv)}"
     return f"{text}\n{tail}" if tail else text
 
 
@@ -205,13 +191,16 @@ def follow(
     sys.stdout.flush()
     environment = {**os.environ, **(env or {})}
     try:
-        if log:
-            return _follow_into(log, list(argv), cwd, environment, timeout)
-        return _follow_here(list(argv), cwd, environment, timeout)
+        if not log:
+            return _follow_here(list(argv), cwd, environment, timeout)
+        with log.open("ab") as output:
+            streams = {"stdin": subprocess.DEVNULL, "stdout": output, "stderr": subprocess.STDOUT}
+            with _supervised(argv, cwd=cwd, env=environment, **streams) as process:
+                return process.wait(timeout)
     except FileNotFoundError as error:
         raise BuildError(f"{argv[0]}: {error.strerror}") from error
     except subprocess.TimeoutExpired as error:
-        raise BuildError(f"{argv[0]}: timed out after {timeout:g} s: {command_line(argv)}") from error
+        raise BuildError(f"{argv[0]}: timed out after {timeout:g} s: {shlex.join(argv)}") from error
 
 
 def _follow_here(argv: list[str], cwd: Path, environment: dict[str, str], timeout: float) -> int:
@@ -303,32 +292,8 @@ def _passed_on(process: subprocess.Popen[bytes]) -> Iterator[None]:
         raise KeyboardInterrupt
 
 
-def _follow_into(log: Path, argv: list[str], cwd: Path, environment: dict[str, str], timeout: float) -> int:
-    # It does not share our terminal, so it gets a process group, by which `end_running` ends it.
-    with (
-        log.open("ab") as output,
-        subprocess.Popen(
-            argv,
-            cwd=cwd,
-            env=environment,
-            stdin=subprocess.DEVNULL,
-            stdout=output,
-            stderr=subprocess.STDOUT,
-            process_group=0,
-        ) as process,
-    ):
-        _running.add(process)
-        try:
-            return process.wait(timeout)
-        except BaseException:
-            _end(process)
-            raise
-        finally:
-            _running.discard(process)
-
-
-def interrupt(futures: Collection[Future[Any]]) -> None:
+def interrupt(futures: Collection[Future[Any]], first: signal.Signals = signal.SIGINT) -> None:
     """End the programs that these threads wait for, and wait for the threads."""
     # A thread may be about to start a program: repeat until all have ended.
     while wait(futures, timeout=0.05).not_done:
-        end_running(signal.SIGINT)
+        end_running(first)

@@ -1,9 +1,11 @@
 """Paths of the sources, the project and the user's cache, and writing files so that readers never see a part."""
 
 import contextlib
+import errno
 import hashlib
 import os
 import shutil
+import stat
 import tempfile
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field, replace
@@ -164,3 +166,32 @@ def write_text(path: Path, text: str, *, mode: int = 0o644) -> None:
     """Write a text file so that a reader sees the old content or the new, never a part."""
     with replacing(path, mode=mode) as beside:
         beside.write_text(text)
+
+
+def move_file(source: Path, target: Path) -> Path:
+    """Replace ``target`` in one step and return it, also where its directory is a mount point or a symlink to one."""
+    try:
+        source.replace(target)
+    except OSError as error:
+        if error.errno != errno.EXDEV:
+            raise
+        with replacing(target, mode=stat.S_IMODE(source.stat().st_mode)) as beside:
+            shutil.copyfile(source, beside)
+        source.unlink()
+    return target
+
+
+def give(top: Path, user: int, group: int, *, without: tuple[str, ...] = ()) -> None:
+    """Change the owner of root's files in a directory, except below directories whose names begin with ``without``.
+
+    No symbolic link is followed. A file with a second hard link stays root's, because that link may be anywhere.
+    """
+    if top.is_symlink() or not top.is_dir():
+        return
+    for _, folders, names, parent in os.fwalk(top):
+        folders[:] = [name for name in folders if not name.startswith(without)]
+        for name in (".", *names):
+            with contextlib.suppress(OSError):  # removed meanwhile, or a file system without owners
+                status = os.stat(name, dir_fd=parent, follow_symlinks=False)
+                if status.st_uid == 0 and (stat.S_ISDIR(status.st_mode) or status.st_nlink == 1):
+                    os.chown(name, user, group, dir_fd=parent, follow_symlinks=False)

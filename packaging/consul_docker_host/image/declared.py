@@ -9,8 +9,8 @@ from typing import Any
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.settings.model import Image
-from consul_docker_host.settings.positions import find_lines
 from consul_docker_host.settings.sources import Source, default_of
+from consul_docker_host.settings.syntax import find_lines
 
 # The keys whose flags have other names.
 FLAGS = {"scripts": "script", "mirrors": "mirror", "consul": "with"}

@@ -12,9 +12,9 @@ import time
 from collections.abc import Iterator
 from pathlib import Path
 
-from consul_docker_host.core.apt import offered
 from consul_docker_host.core.architectures import ELF, ELF_MACHINES, own_architecture
 from consul_docker_host.core.errors import BuildError
+from consul_docker_host.core.programs import offered
 from consul_docker_host.core.run import run, start
 from consul_docker_host.image.root import SCRIPTS, WITH_US
 

@@ -9,10 +9,10 @@ from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.incomplete import refuse_incomplete
 from consul_docker_host.core.workspace import Workspace, only_one
 from consul_docker_host.image.request import check_each, find_file
-from consul_docker_host.package.line_ends import check_line_ends
-from consul_docker_host.package.overlay import JOIN_TOKEN, PRIVATE_KEY, render_overlay
+from consul_docker_host.package.overlay import check_line_ends, render_overlay
 from consul_docker_host.package.plan import Rendered
 from consul_docker_host.package.plans import make_plan
+from consul_docker_host.package.secrets import JOIN_TOKEN, PRIVATE_KEY
 from consul_docker_host.settings.model import Settings
 
 

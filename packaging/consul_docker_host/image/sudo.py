@@ -9,9 +9,8 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 from consul_docker_host.core.invocation import LAUNCHER, command
-from consul_docker_host.core.owner import give
 from consul_docker_host.core.run import network_environment
-from consul_docker_host.core.workspace import Workspace, cache_path
+from consul_docker_host.core.workspace import Workspace, cache_path, give
 from consul_docker_host.image.bootstrap import CACHE
 
 OUR_VARIABLES = "CONSUL_DOCKER_HOST_"

@@ -9,14 +9,13 @@ from collections.abc import Iterator, Mapping
 from pathlib import Path
 
 from consul_docker_host.compose.mounts import ON, mounts_of
+from consul_docker_host.compose.needs import as_started, host_variables
 from consul_docker_host.compose.project import ENV, Project
-from consul_docker_host.compose.project_name import VARIABLE
 from consul_docker_host.compose.shapes import check_shape
-from consul_docker_host.compose.validator import Verdict, env_files, path_in, validate
-from consul_docker_host.compose.variables import UNKNOWN, as_far_as_known
-from consul_docker_host.core.errors import BuildError, Mistakes
+from consul_docker_host.compose.validator import Verdict, env_files, validate
+from consul_docker_host.compose.variables import UNKNOWN, VARIABLE, as_far_as_known
+from consul_docker_host.core.errors import Mistakes
 from consul_docker_host.core.workspace import Workspace
-from consul_docker_host.package.application_variables import as_started, host_variables
 from consul_docker_host.package.applications import Notes, project_of
 from consul_docker_host.settings.model import Settings
 lazy from host_program.applications import env_file
@@ -57,7 +56,7 @@ def review(settings: Settings, work: Workspace) -> Notes:
             warnings.append(f"{refusal}\n  it starts only with a profile: set COMPOSE_PROFILES in its variables")
         elif verdict.refusal:
             hint = "correct it; if the hosts have a newer Compose that accepts it, update Compose on this machine"
-            mistakes.errors.append(BuildError(refusal, hint=hint))
+            mistakes.add(refusal, hint=hint)
         which = "has not validated" if verdict.obstacle else "accepts"
         warnings += (f"{each.message}, which Compose {which}\n  {each.hint}" for each in check_shape(project.top))
         started = as_started(project, values)
@@ -140,7 +139,7 @@ def _mounts(project: Project, values: Mapping[str, str], directory: Path) -> Ite
 
 
 def _dollars(project: Project, values: Mapping[str, str]) -> Iterator[str]:
-    for path in {path_in(each): each for each in env_files(project)}:
+    for path in dict.fromkeys(each.path for each in env_files(project)):
         text = project.read(path).decode(errors="replace")
         for entry in env_file.open_references(text, values):
             # A value with braces, or with nothing but a variable, is meant for the host's variables.

@@ -1,6 +1,7 @@
-"""Find the secrets among an application's files, which everybody who gets the package could read."""
+"""Find the secrets and databases among an application's files, which everybody who gets the package could read."""
 
 import glob
+import json
 import posixpath
 import re
 from collections.abc import Iterator, Mapping, Sequence
@@ -8,20 +9,27 @@ from pathlib import PurePosixPath
 from typing import Literal, NamedTuple
 
 from consul_docker_host.compose.document import Value
+from consul_docker_host.compose.mounts import all_mounts, data_mounts
 from consul_docker_host.compose.project import ENV, Project
-from consul_docker_host.compose.project_name import VARIABLE
-from consul_docker_host.compose.variables import as_far_as_known
+from consul_docker_host.compose.variables import UNKNOWN, VARIABLE, as_far_as_known
 from consul_docker_host.core.content import find_lines, read_content
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.workspace import PROJECT
-from consul_docker_host.package.application_names import place_of_variable
-from consul_docker_host.package.harmless import PUBLIC, Suspects
-from consul_docker_host.package.overlay import JOIN_TOKEN, PRIVATE_KEY
 from consul_docker_host.package.plan import APPLICATIONS, Rendered
-from consul_docker_host.package.secret_variables import decoded, is_env_file, is_secret, secrets_of_env_file
+from consul_docker_host.package.secrets import (
+    JOIN_TOKEN,
+    PRIVATE_KEY,
+    PUBLIC,
+    Suspects,
+    decoded,
+    is_env_file,
+    is_secret,
+    secrets_of_env_file,
+)
+from consul_docker_host.settings import syntax
 from consul_docker_host.settings.model import Application
-from consul_docker_host.settings.sources import Source
-lazy from host_program.applications import env_file
+from consul_docker_host.settings.sources import Source, default_of
+lazy from host_program.applications import data_files, env_file
 
 # A message shows a value only if it is PLAIN, has no RANDOM part, and its name is not DOUBTFUL.
 PLAIN = re.compile(r"[\w .,:/-]{0,80}", re.ASCII)
@@ -29,6 +37,7 @@ RANDOM = re.compile(r"(?=[A-Za-z]*[0-9]|[A-Z]*[a-z]+[A-Z])[A-Za-z0-9]{12,}")
 DOUBTFUL = re.compile(
     r"(?i)KEY|PASS|PW|SECRET|TOKEN|SALT|PEPPER|SEED|CRED|AUTH|HASH|DSN|HOOK|PRIVATE|LICEN|COOKIE|JWT|PSK"
 )
+EFFECT = "everybody who gets the package can read it, and a host that has no such database yet starts with this copy"
 
 
 class _Variable(NamedTuple):
@@ -171,3 +180,85 @@ def _secrets_place(name: str) -> str:
 def removal(path: str) -> str:
     """Return how to leave a file of an application out of the package."""
     return f'remove the file, or add "{glob.escape(path)}" to exclude in [[applications]]'
+
+
+def packaged_databases(
+    project: Project, choices: Sequence[Mapping[str, str]], suspects: Suspects
+) -> Iterator[BuildError]:
+    """Yield an error for each database, unless it is mounted only for reading; ``choices`` are values of variables."""
+    writable = sorted(
+        (mount for values in choices for mount in data_mounts(project, values)),
+        key=lambda mount: UNKNOWN in mount.source,
+    )
+    read = [mount for values in choices for mount in all_mounts(project, values) if not mount.is_writable]
+    kinds = _databases(project)
+    writers = {path: next((mount for mount in writable if mount.reaches(path)), None) for path in kinds}
+    found = {
+        path: mount
+        for path, mount in writers.items()
+        if (mount or not any(each.reaches(path) for each in read))
+        and not suspects.is_harmless(str(PurePosixPath(project.shown, path)))
+    }
+    # A table has the key only once, so each error has the line for all databases.
+    patterns = [each for path in found if path != "." for each in _patterns(path, kinds[path], project.files)]
+    line = f"exclude = {json.dumps(list(dict.fromkeys((*project.exclude, *patterns))), ensure_ascii=False)}"
+    for path, mount in found.items():
+        origin = str(PurePosixPath(project.shown, path))
+        remedy = f"to leave it out, write in the application's [[applications]]: {line}"
+        if path == ".":
+            remedy = "to leave it out, move it into a subdirectory, and add that to exclude in [[applications]]"
+        elif mount and path == mount.path and path in project.files:
+            remedy = (
+                f"Docker creates a directory for a mounted file that a host lacks, so mount its directory; {remedy}"
+            )
+        reason = f"{origin}: this {kinds[path]} would be in the package"
+        if mount:
+            verb = "may write" if UNKNOWN in mount.source else "writes"
+            reason = (
+                f"{mount.place}: the package would have the {kinds[path]} {origin},"
+                f" to which {mount.service} {verb} through the mount of {mount.shown}"
+            )
+        yield from suspects.file(origin, BuildError(reason, hint=f"{EFFECT}\n  {remedy}"))
+
+
+def _databases(project: Project) -> dict[str, str]:
+    """Return what each database is, by its path; one within another is a part of that."""
+    entries: dict[PurePosixPath, set[str]] = {}
+    kinds: dict[PurePosixPath, str] = {}
+    for name in project.files:
+        path = PurePosixPath(name)
+        for each in (path, *path.parents[:-1]):
+            entries.setdefault(each.parent, set()).add(each.name)
+        if kind := data_files.database_in_file(project.read(name, data_files.HEAD_BYTES)):
+            kinds[path] = f"{kind} database"
+        elif project.is_excluded(data_files.main_file(name)):
+            kinds[path] = "database journal"
+    kinds |= {
+        path: f"{kind} database" for path, names in entries.items() if (kind := data_files.database_in_directory(names))
+    }
+    return {str(path): kinds[path] for path in sorted(kinds) if kinds.keys().isdisjoint(path.parents)}
+
+
+def _patterns(path: str, kind: str, files: Mapping[str, object]) -> list[str]:
+    """Return the patterns that name a database and its journals."""
+    pattern = ("./" if path.startswith("!") else "") + glob.escape(path)
+    # SQLite's journals come and go, so the next build may find one.
+    if kind.startswith("SQLite"):
+        return [pattern, f"{pattern}-*"]
+    endings = data_files.COMPANIONS
+    return [pattern, *(pattern + ending for ending in endings if path + ending in files)]
+
+
+def place_of_variable(sources: Sequence[Source], application: str, variable: str) -> str:
+    """Return where the settings give an application this variable."""
+    for source in reversed(sources):
+        entries = source.tables.get("applications", [])
+        if isinstance(entries, Mapping):
+            if default_of(entries, (application, "variables", variable)) is not None:
+                return source.name
+            continue
+        for index, entry in enumerate(entries):
+            if entry.get("name") == application and variable in entry.get("variables", {}):
+                line = syntax.find_lines(source.text).get(("applications", index, "variables", variable))
+                return f"{source.name}:{line}" if line else source.name
+    return "the settings"

@@ -5,26 +5,27 @@ import json
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
-from consul_docker_host.compose.host_files import env_files_outside, host_files
 from consul_docker_host.compose.mounts import data_mounts, mounts_of, unmounted_databases
+from consul_docker_host.compose.needs import as_started, env_files_outside, host_files, host_variables
 from consul_docker_host.compose.ports import Binding, check_bindings, conflicts, read_bindings
 from consul_docker_host.compose.project import Project
-from consul_docker_host.compose.project_name import VARIABLE
 from consul_docker_host.compose.rules import check_project
 from consul_docker_host.compose.validator import without_new_keys
-from consul_docker_host.compose.variables import substitute
+from consul_docker_host.compose.variables import VARIABLE, substitute
 from consul_docker_host.core.errors import BuildError, Mistakes
 from consul_docker_host.core.workspace import Workspace
-from consul_docker_host.package.application_databases import packaged_databases
-from consul_docker_host.package.application_names import name_warnings
-from consul_docker_host.package.application_secrets import removal, secrets_file, secrets_in, written_secrets
-from consul_docker_host.package.application_services import check_names
-from consul_docker_host.package.application_variables import as_started, host_variables
-from consul_docker_host.package.harmless import Suspects, collecting
-from consul_docker_host.package.line_ends import check_line_ends
+from consul_docker_host.package.application_names import check_names, name_warnings
+from consul_docker_host.package.application_secrets import (
+    packaged_databases,
+    removal,
+    secrets_file,
+    secrets_in,
+    written_secrets,
+)
+from consul_docker_host.package.overlay import check_line_ends
 from consul_docker_host.package.overlay_files import Found, list_overlay
 from consul_docker_host.package.plan import APPLICATIONS, Rendered
-from consul_docker_host.package.secret_files import refuse_secret_files
+from consul_docker_host.package.secrets import Suspects, collecting, refuse_secret_files
 from consul_docker_host.package.symlinks import copy_note
 from consul_docker_host.settings.model import Application, Settings
 from consul_docker_host.settings.sources import PROJECT_FILE, Source, parse_toml
@@ -77,10 +78,8 @@ def _render(settings: Settings, work: Workspace, suspects: Suspects) -> list[Ren
     for application in settings.applications:
         with mistakes.collected():
             name, own = application.name, _read(application, settings, work, mistakes)
-            files += [
-                *own.values(),
-                Rendered(path=f"{APPLICATIONS}{name}.files", content=_listed(own.items()).encode()),
-            ]
+            files += own.values()
+            files.append(Rendered(path=f"{APPLICATIONS}{name}.files", content=_listed(own.items()).encode()))
             project = _project(application, own, work)
             files += _beside(application, project, settings)
             projects.append((application, project))
@@ -108,7 +107,7 @@ def needs_of(application: Application, settings: Settings, work: Workspace) -> N
     Images, ports and profiles follow the package's variables, which test.variables override. The name of an image that
     needs another variable is left out.
     """
-    project = _project(application, _read(application, settings, work, Mistakes()), work)
+    project = project_of(application, settings, work)
     given = _values(application)
     variables = {name for value in project.strings for name in substitute(value.text, given)[1]}
     for section in ("configs", "secrets"):
@@ -134,7 +133,7 @@ def notes_of(settings: Settings, work: Workspace, sources: Sequence[Source] = ()
     for application in settings.applications:
         with contextlib.suppress(BuildError):
             name = application.name
-            project = _project(application, _read(application, settings, work, Mistakes()), work)
+            project = project_of(application, settings, work)
             directory, other = work.project / application.directory, application.variables.get(VARIABLE, "")
             warnings += name_warnings(name, project, directory, settings.test.variables, sources, own=other)
             if data := _data(application, project):
@@ -263,7 +262,7 @@ def _read(application: Application, settings: Settings, work: Workspace, mistake
             fault = file.fault.replace("the overlay", "the directory")
             path = f'"{file.name}" or a directory above it' if file.name.isprintable() else "its directory"
             hint = f"if it is data, add {path} to exclude in [[applications]]" if file.name else ""
-            mistakes.errors.append(BuildError(f"{shown}: {fault}", hint=hint))
+            mistakes.add(f"{shown}: {fault}", hint=hint)
             continue
         symlink = file.copied_directory or (file.name if file.link else "")
         files[file.name] = Rendered(
@@ -277,10 +276,8 @@ def _read(application: Application, settings: Settings, work: Workspace, mistake
 
 
 def _list(application: Application, settings: Settings, work: Workspace) -> list[Found]:
-    directory, images = (
-        work.project / application.directory,
-        [work.project / each for each in settings.application_images],
-    )
+    directory = work.project / application.directory
+    images = [work.project / each for each in settings.application_images]
     return list_overlay(directory, images, application.exclude, application=work.shown(directory))
 
 

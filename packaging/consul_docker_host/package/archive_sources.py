@@ -7,11 +7,10 @@ and has its own texts; a test compares them with these.
 
 import re
 from collections.abc import Iterator
-from dataclasses import dataclass
 
 from consul_docker_host.core.workspace import PROJECT
-from consul_docker_host.package.description import FORMATS, Format
-from consul_docker_host.package.plan import RepositoryPlan
+from consul_docker_host.package.description import Format
+from consul_docker_host.package.plan import Rendered, RepositoryPlan
 
 PACKAGE = f"{PROJECT}-archive-keyring"
 INCLUDED = ("consul", PROJECT, PACKAGE)
@@ -42,15 +41,6 @@ Pin-Priority: 500
 """
 RPM_KEY_NAME = f"RPM-GPG-KEY-{PROJECT}"
 RPM_KEY = f"etc/pki/rpm-gpg/{RPM_KEY_NAME}"
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class KeyringFile:
-    """One file of the keyring package: its path on a host, its text, the formats that ship it."""
-
-    path: str
-    text: str
-    formats: tuple[Format, ...] = FORMATS
 
 
 def source_name(channel: str) -> str:
@@ -100,14 +90,16 @@ def yum_source(url: str, channel: str) -> str:
     return "\n".join((*lines, ""))
 
 
-def keyring_files(repository: RepositoryPlan) -> Iterator[KeyringFile]:
+def keyring_files(repository: RepositoryPlan) -> Iterator[Rendered]:
     """Yield the files of the keyring package, except its documentation."""
-    yield KeyringFile(path=APT_KEY, text=repository.key, formats=("deb",))
-    source = apt_source(repository.url, DEFAULT_CHANNEL, repository.package)
-    yield KeyringFile(path=apt_source_path(DEFAULT_CHANNEL), text=source, formats=("deb",))
-    pin = PIN.replace(included(PROJECT), included(repository.package))
-    yield KeyringFile(path=APT_PIN, text=pin, formats=("deb",))
-    yield KeyringFile(path=RPM_KEY, text=repository.key, formats=("rpm",))
-    yield KeyringFile(path=f"usr/share/lintian/overrides/{PACKAGE}", text=OVERRIDES, formats=("deb",))
-    repo = yum_source(repository.url, DEFAULT_CHANNEL)
-    yield KeyringFile(path=yum_source_path(DEFAULT_CHANNEL), text=repo, formats=("rpm",))
+    texts: dict[Format, dict[str, str]] = {
+        "deb": {
+            APT_KEY: repository.key,
+            apt_source_path(DEFAULT_CHANNEL): apt_source(repository.url, DEFAULT_CHANNEL, repository.package),
+            APT_PIN: PIN.replace(included(PROJECT), included(repository.package)),
+            f"usr/share/lintian/overrides/{PACKAGE}": OVERRIDES,
+        },
+        "rpm": {RPM_KEY: repository.key, yum_source_path(DEFAULT_CHANNEL): yum_source(repository.url, DEFAULT_CHANNEL)},
+    }
+    for name, files in texts.items():
+        yield from (Rendered(path=path, content=text.encode(), formats=(name,)) for path, text in files.items())

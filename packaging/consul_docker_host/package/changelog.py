@@ -15,8 +15,6 @@ LATEST = 2**32 - 1
 # An rpm has its changelog in the header, uncompressed, so it leaves out older releases.
 RPM_RELEASES = 1
 HEADING = re.compile(r"## (?P<version>[0-9][^ ]*) - (?P<date>[0-9]{4}-[0-9]{2}-[0-9]{2})")
-
-
 # What comes next, above all versions (https://keepachangelog.com/): no package has these notes.
 UNRELEASED = "## Unreleased"
 
@@ -37,7 +35,7 @@ class Release:
 
 def read_changelog(path: Path) -> tuple[Release, ...]:
     """Return the releases of CHANGELOG.md, newest first, without what is unreleased."""
-    releases: list[Release] = []
+    releases: list[tuple[str, date, list[str]]] = []
     notes: list[str] = []
     try:
         lines = path.read_text().splitlines()
@@ -46,12 +44,9 @@ def read_changelog(path: Path) -> tuple[Release, ...]:
     except UnicodeDecodeError as error:
         raise BuildError(f"{path}: is not UTF-8 text (byte {error.start})") from error
     for number, line in enumerate(lines, 1):
-        heading = HEADING.fullmatch(line.strip())
-        if heading:
+        if heading := HEADING.fullmatch(line.strip()):
             notes = []
-            releases.append(
-                Release(version=heading["version"], day=_day(heading["date"], f"{path}:{number}"), notes=())
-            )
+            releases.append((heading["version"], _day(heading["date"], f"{path}:{number}"), notes))
         elif line.startswith("## ") and (releases or line.strip() != UNRELEASED):
             hint = f"write '## 1.0.0 - 2026-01-31', or above all versions '{UNRELEASED}'"
             raise BuildError(f"{path}:{number}: {line.strip()}: is not the heading of a version", hint=hint)
@@ -59,11 +54,9 @@ def read_changelog(path: Path) -> tuple[Release, ...]:
             notes.append(line[2:].strip())
         elif line.startswith("  ") and notes:
             notes[-1] = f"{notes[-1]} {line.strip()}"
-        if releases:
-            releases[-1] = Release(version=releases[-1].version, day=releases[-1].day, notes=tuple(notes))
     if not releases:
         raise BuildError(f"{path}: no heading such as '## 1.0.0 - 2026-01-31'")
-    return tuple(releases)
+    return tuple(Release(version=version, day=day, notes=tuple(notes)) for version, day, notes in releases)
 
 
 def _day(text: str, position: str) -> date:

@@ -5,7 +5,7 @@ condition under which it is shipped.
 """
 
 import tomllib
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Annotated, Literal, Self
 
@@ -19,7 +19,6 @@ NOT_SHIPPED = frozenset({"README.md"})
 # Templates include these parts; none is shipped as a file of its own.
 PARTIAL = "_*.j2"
 LIBRARY = "usr/lib/consul-docker-host"
-CONFFILE_FOLDER = "etc/"
 Format = Literal["deb", "rpm"]
 FORMATS: tuple[Format, ...] = ("deb", "rpm")
 
@@ -55,31 +54,11 @@ class Relations(Description):
         return tuple(name for name in names if name)
 
 
-class DebScripts(Description):
-    """Maintainer scripts of the deb, file names in scripts/deb."""
-
-    preinst: str = ""
-    postinst: str = ""
-    prerm: str = ""
-    postrm: str = ""
-    triggers: str = ""
-
-
-class RpmScripts(Description):
-    """Scriptlets of the rpm, file names in scripts/rpm."""
-
-    pre: str = ""
-    post: str = ""
-    preun: str = ""
-    postun: str = ""
-    posttrans: str = ""
-
-
 class Scripts(Description):
-    """The scripts of both formats."""
+    """The maintainer scripts by name: files in scripts/deb and scripts/rpm."""
 
-    deb: DebScripts = DebScripts()
-    rpm: RpmScripts = RpmScripts()
+    deb: Mapping[Literal["preinst", "postinst", "prerm", "postrm", "triggers"], str] = {}
+    rpm: Mapping[Literal["pre", "post", "preun", "postun", "posttrans"], str] = {}
 
 
 class FileRule(Description):
@@ -136,11 +115,6 @@ class Source(Description):
         """Whether the file is rendered rather than copied."""
         return self.source.suffix == TEMPLATE_SUFFIX
 
-    @property
-    def is_conffile(self) -> bool:
-        """Whether the administrator's changes to it survive an upgrade."""
-        return self.path.startswith(CONFFILE_FOLDER)
-
 
 def load_package(path: Path) -> PackageDescription:
     """Read packages/NAME.toml; a mistake raises BuildError with file and key."""
@@ -164,15 +138,13 @@ def collect_payload(package: PackageDescription, files: Path) -> tuple[Source, .
     mistakes = Mistakes()
     for path in _walk(files):
         other = sources.setdefault(name_below(path, files).removesuffix(TEMPLATE_SUFFIX), path)
-        with mistakes.collected():
-            if not path.is_file() or path.is_symlink():
-                raise BuildError(f"{path}: the payload may contain only plain files", hint="replace it by a file")
-            if other is not path:
-                raise BuildError(f"{other} and {path}: two sources of one file", hint="keep the file or the template")
+        if not path.is_file() or path.is_symlink():
+            mistakes.add(f"{path}: the payload may contain only plain files", hint="replace it by a file")
+        elif other is not path:
+            mistakes.add(f"{other} and {path}: two sources of one file", hint="keep the file or the template")
     for name in sorted(set(rules) - set(sources)):
-        with mistakes.collected():
-            hint = f"correct the path, or create the file below {files}"
-            raise BuildError(f"packages/{package.name}.toml:files: {name}: no such file below {files}", hint=hint)
+        hint = f"correct the path, or create the file below {files}"
+        mistakes.add(f"packages/{package.name}.toml:files: {name}: no such file below {files}", hint=hint)
     mistakes.refuse()
     payload = (
         Source(path=rules[key].path if key in rules else key, source=path, rule=rules.get(key) or FileRule(path=key))

@@ -1,5 +1,6 @@
 """Render the user's overlay into files of the package, and refuse those that a package must not have."""
 
+import codecs
 import difflib
 import posixpath
 import re
@@ -12,12 +13,18 @@ from consul_docker_host.core.errors import BuildError, Mistakes
 from consul_docker_host.core.workspace import PROJECT, Workspace
 from consul_docker_host.package import symlinks
 from consul_docker_host.package.description import PARTIAL, TEMPLATE_SUFFIX
-from consul_docker_host.package.harmless import PUBLIC, Suspects, collecting
-from consul_docker_host.package.line_ends import check_line_ends
 from consul_docker_host.package.overlay_files import Found, list_overlay
 from consul_docker_host.package.plan import MOVED, Entry, Rendered
-from consul_docker_host.package.secret_files import refuse_secret_files
-from consul_docker_host.package.secret_variables import is_env_file, secrets_of_env_file
+from consul_docker_host.package.secrets import (
+    JOIN_TOKEN,
+    PRIVATE_KEY,
+    PUBLIC,
+    Suspects,
+    collecting,
+    is_env_file,
+    refuse_secret_files,
+    secrets_of_env_file,
+)
 from consul_docker_host.package.templates import render_own_template, template_variables
 from consul_docker_host.settings.model import Settings
 
@@ -49,13 +56,14 @@ RESERVED = {
 DAEMON_JSON = {"etc/docker/daemon.json": (WRITTEN, 'set docker.dns = "per-container", and write "dns" into your file')}
 ENV_FILES = ("etc/default/", "etc/sysconfig/", "etc/environment.d/")
 SYSTEM_DIRECTORIES = (*(name.rstrip("/") for name in MERGED), "opt", "srv", "usr/sbin", "usr/local", "usr/local/bin")
-# A script may name the first line of a PEM file, so the key's text must follow. DER begins with the version, 0 or 1.
-PRIVATE_KEY = re.compile(
-    rb"-----BEGIN [A-Z0-9 ]*PRIVATE KEY( BLOCK)?-----(?>(\\[rn]|\s|[A-Za-z-]+: [^\n]*\n)*)[A-Za-z0-9+/]{16}"
-    rb"|AGE-SECRET-KEY-1[0-9A-Z]{58}|\APuTTY-User-Key-File-|\A\x30(?s:\x82..|\x81.|.)\x02\x01[\x00\x01][\x02\x04\x30]"
-)
-JOIN_TOKEN = re.compile(rb"CDH[0-9]+-(client|server)-[A-Za-z0-9_-]{40}")
 GOSSIP_KEY = re.compile(rb'\bencrypt"?\s*[=:]\s*"[A-Za-z0-9+/]{22,}=*"')
+# A shell, cron, sudo or logrotate reads these, and takes a carriage return for a part of the last word.
+STRICT = re.compile(
+    r"etc/(crontab|(cron\.[a-z]+|default|logrotate\.d|profile\.d|sudoers\.d|sysconfig)/[^/]+)|.*\.(ba)?sh"
+)
+SHELL = re.compile(rb"#![^\n]*\b(ba|da|a)?sh\b")
+CRLF = re.compile(rb"\r\n")
+WIDE = (codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)
 
 
 def render_overlay(
@@ -278,3 +286,19 @@ def _unused(setting: str, paths: Iterable[str], origins: Mapping[str, str]) -> I
             near = difflib.get_close_matches(host_path(key), origins, n=1)
             hint = f'did you mean "/{_printable(near[0])}"?' if near else "write the file's path on the host"
             yield BuildError(f"overlay.{setting}: {key!r} is not a file of the overlay", hint=hint)
+
+
+def check_line_ends(file: Rendered) -> Iterator[BuildError]:
+    """Yield an error for a script or a table with Windows line ends or a byte order mark."""
+    head = read_content(file.content, 256)
+    first = head.removeprefix(codecs.BOM_UTF8).partition(b"\n")[0]
+    is_strict = bool(STRICT.fullmatch(file.path) or SHELL.match(first))
+    if not is_strict and not (first.startswith(b"#!") and file.mode & 0o100):
+        return
+    if head.startswith((codecs.BOM_UTF8, *WIDE)):
+        reason = "begins with a byte order mark, so a host cannot run or read it"
+        yield BuildError(f"{file.origin}:1: {reason}", hint="save it as UTF-8 without that mark")
+    # Other interpreters accept such line ends, but the kernel does not in the first line.
+    elif (line := next(find_lines(file.content, CRLF), 0)) and (line == 1 or is_strict):
+        hint = "save it with Unix line ends (LF); the line `* text=auto eol=lf` in .gitattributes keeps them"
+        yield BuildError(f"{file.origin}:{line}: ends with CRLF, so a host cannot run or read it", hint=hint)

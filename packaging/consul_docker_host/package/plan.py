@@ -1,13 +1,14 @@
 """The plan of one package: everything that a backend needs, the same for all backends."""
 
-from collections.abc import Mapping
+import os
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from pathlib import Path, PurePath
 
 from consul_docker_host.core.content import Content, measure
 from consul_docker_host.core.workspace import PROJECT
 from consul_docker_host.package.changelog import Release
-from consul_docker_host.package.description import CONFFILE_FOLDER, FORMATS, Dependency, Format, Relations
+from consul_docker_host.package.description import FORMATS, Dependency, Format, Relations
 from consul_docker_host.settings.model import Settings
 
 # Directories of the system and of our dependencies, and Consul's, whose own package decides its owner and mode.
@@ -91,7 +92,7 @@ class Rendered:
     @property
     def yields_to_host(self) -> bool:
         """Whether a host keeps its own file at this path."""
-        return self.path.startswith(CONFFILE_FOLDER) and not self.replaces
+        return self.path.startswith("etc/") and not self.replaces
 
     def as_entry(self) -> Entry:
         """Return the file's entry in the plan."""
@@ -209,3 +210,14 @@ class Plan:
         lines = path.read_text().splitlines() if path else []
         words = (line.split() for line in lines if line.strip() and not line.startswith("#"))
         return tuple((directive, name) for directive, name in words)
+
+
+def finish_folders(root: Path, folders: Iterable[tuple[str, int]], epoch: int) -> None:
+    """Create ``folders`` in a tree, and give all its directories the plan's modes and time, whatever the umask."""
+    modes = {root / path: mode for path, mode in folders}
+    for path in modes:
+        path.mkdir(parents=True, exist_ok=True)
+    for path in (root, *root.rglob("*")):
+        if path.is_dir(follow_symlinks=False):
+            path.chmod(modes.get(path, 0o755))
+            os.utime(path, (epoch, epoch))

@@ -56,13 +56,9 @@ def with_included(script: Path, sources: Sequence[Path], values: Mapping[str, st
         file = next((source / line[1] for source in sources if (source / line[1]).is_file()), None)
         if file is None:
             raise BuildError(f"{script}: {line[1]}: no such file below {' or '.join(map(str, sources))}")
-        body = COMMENT.sub("", fragment_body(file))
+        # A fragment's header ends with an empty line.
+        body = COMMENT.sub("", file.read_text().partition("\n\n")[2])
         read = [key for key in unset if f"${key}" in body]
         return "".join(f"{key}={shlex.quote(unset.pop(key))}\n" for key in read) + body
 
     return SHARED.sub(included, script.read_text())
-
-
-def fragment_body(fragment: Path) -> str:
-    """Return a fragment's text without its header, which ends with an empty line."""
-    return fragment.read_text().partition("\n\n")[2]

@@ -14,7 +14,7 @@ from consul_docker_host.core.errors import BuildError
 from consul_docker_host.settings.host_fields import host_defaults
 from consul_docker_host.settings.host_keys import HostKey, read_host_keys
 from consul_docker_host.settings.mistakes import mistake_reason
-from consul_docker_host.settings.model import WITHOUT_RULES, Settings
+from consul_docker_host.settings.model import Settings
 
 # Each setting is in exactly one of these three.
 HONOURED = frozenset(
@@ -79,7 +79,7 @@ def with_host_keys(settings: Settings, given: Mapping[str, str]) -> Settings:
         table_name, field = keys[name].setting.split(".")
         table = getattr(settings, table_name)
         try:
-            table = table.model_validate({**dict(table), field: _value(keys[name], text)}, context=WITHOUT_RULES)
+            table = table.model_validate({**dict(table), field: _value(keys[name], text)})
         except ValidationError as error:
             raise BuildError(f"{name}={text}: {mistake_reason(error.errors()[0])}") from error
         settings = settings.model_copy(update={table_name: table})

@@ -72,8 +72,7 @@ def template_environment(files: Path) -> jinja2.Environment:
 def template_variables(settings: Settings) -> dict[str, Any]:
     """Return the names that templates may use: the settings' tables, and values that are derived from them."""
     tables = {name: getattr(settings, name) for name in type(settings).model_fields}
-    table = commands
-    host = {"commands": table.COMMANDS, "options": table.OPTIONS, "checks": items.NAMES}
+    host = {"commands": commands.COMMANDS, "options": commands.OPTIONS, "checks": items.NAMES}
     derived = {"reverse_domains": settings.dns.reverse_domains, "settings": settings}
     return tables | derived | {"host_keys": read_host_keys(), "kinds": read_kinds(), "host": host}
 

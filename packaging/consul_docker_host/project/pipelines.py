@@ -7,9 +7,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from urllib.parse import urlsplit
 
+from consul_docker_host.core.checkout import ask_git
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.extras import DISTRIBUTION
-from consul_docker_host.core.run import find_program, run
 from consul_docker_host.core.workspace import Workspace
 
 VARIABLE = "CDH_SOURCE"
@@ -43,11 +43,9 @@ def choose(project: Path, name: str) -> Server | None:
     if name:
         return SERVERS[name.lower()]
     present = [server for server in SERVERS.values() if (project / server.path).exists()]
-    return present[0] if present else SERVERS["gitlab" if "gitlab" in _remote(project) else "github"]
-
-
-def _remote(project: Path) -> str:
-    return run(["git", "remote", "get-url", "origin"], cwd=project, check=False).stdout if find_program("git") else ""
+    if present:
+        return present[0]
+    return SERVERS["gitlab" if "gitlab" in ask_git(project, "remote", "get-url", "origin") else "github"]
 
 
 def text_of(server: Server, work: Workspace, *, source: str) -> str:

@@ -1,15 +1,17 @@
-"""Write the files of `cdh init`, and never replace one."""
+"""Write the files of `cdh init` without replacing one, and keep a project's secrets out of git."""
 
 import json
 import os
+import shlex
 from pathlib import Path
 
+from consul_docker_host.core.checkout import ask_git
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.invocation import command
-from consul_docker_host.core.report import say
+from consul_docker_host.core.report import say, warn
 from consul_docker_host.core.workspace import Workspace, replacing
+from consul_docker_host.package import secrets
 from consul_docker_host.project import pipelines
-from consul_docker_host.project.secret_files import ignore_secrets
 from consul_docker_host.settings.schema import json_schema
 from consul_docker_host.settings.sources import PROJECT_FILE
 
@@ -17,6 +19,7 @@ SCHEMA_FILE = "cdh.schema.json"
 IGNORE_FILE = ".gitignore"
 # By the path in the project, the file in packaging/project.
 TEMPLATES = {PROJECT_FILE: "cdh.toml", "files/README.md": "files.md", "tasks.py": "tasks.py.in", IGNORE_FILE: "ignore"}
+HEADING = "# Secrets, and files that contain them"
 
 
 def start_project(work: Workspace, *, pipeline: str) -> None:
@@ -75,3 +78,40 @@ def _not_ignored(path: Path, wanted: str) -> list[str]:
     present = path.read_text(encoding="utf-8-sig", errors="replace").split() if path.is_file() else []
     patterns = {pattern.strip("/") for pattern in present}
     return [line for line in wanted.split() if not {line.strip("/"), line.strip("/").split("/")[0]} & patterns]
+
+
+def ignore_secrets(directory: Path) -> None:
+    """Add the patterns that the directory's .gitignore lacks, and warn of secrets that git has already."""
+    path = directory / IGNORE_FILE
+    shown = os.path.relpath(path)
+    present = path.read_bytes() if path.is_file() else b""
+    if path.is_symlink() or b"\0" in present:
+        patterns = " ".join(secrets.PATTERNS)
+        warn(f"{shown}: git reads neither a link nor UTF-16; make it a file in UTF-8, with: {patterns}")
+    elif lacking := _lacking(present):
+        _append(path, present, [HEADING, *lacking])
+        say(f"added to {shown}: {' '.join(lacking)}")
+    if tracked := _tracked(directory):
+        warn(f"git has these secrets already; change them, and run: git rm --cached {shlex.join(tracked)}")
+
+
+def _lacking(present: bytes) -> list[str]:
+    """Return the patterns that are not there. One that the user has negated stays so."""
+    lines = present.decode("utf-8-sig", errors="replace").splitlines()
+    named = {line.rstrip(" ").removeprefix("!") for line in lines}
+    return [pattern for pattern in secrets.PATTERNS if pattern not in named]
+
+
+def _append(path: Path, present: bytes, lines: list[str]) -> None:
+    newline = "\r\n" if b"\r\n" in present else "\n"
+    with path.open("a", newline=newline) as file:
+        if present:
+            file.write("\n")
+        file.writelines(f"{line}\n" for line in lines)
+
+
+def _tracked(directory: Path) -> list[str]:
+    """Return the files of the secrets' directories in git's index, on which a .gitignore has no effect."""
+    listed = ask_git(directory, "ls-files", "-z", "--", *secrets.DIRECTORIES)
+    paths = [directory / name for name in listed.split("\0") if name]
+    return [os.path.relpath(path) for path in paths if not path.name.startswith(".git")]

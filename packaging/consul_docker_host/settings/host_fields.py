@@ -15,18 +15,19 @@ TYPES = {"path": v.HostFile, "count": Annotated[StrictInt, Field(ge=0, le=99)], 
 
 
 @functools.cache
-def _tables(name: str) -> dict[str, Any]:
+def read_tables(name: str) -> dict[str, Any]:
+    """Return the tables of a file in packaging/."""
     return tomllib.loads((ROOT / "packaging" / name).read_text())
 
 
 def defaults() -> Mapping[str, Any]:
     """Return the tables of settings.toml."""
-    return _tables("settings.toml")
+    return read_tables("settings.toml")
 
 
 def host_defaults() -> dict[str, Any]:
     """Return the default of each setting that a host key has, by the setting's dotted name."""
-    places = (key["setting"].split(".") for key in _tables("host-keys.toml")["keys"])
+    places = (key["setting"].split(".") for key in read_tables("host-keys.toml")["keys"])
     found = {f"{table}.{name}": defaults()[table][name] for table, name in places}
     return {name: tuple(value) if isinstance(value, list) else value for name, value in found.items()}
 
@@ -34,7 +35,7 @@ def host_defaults() -> dict[str, Any]:
 def with_host_fields[T: BaseModel](model: type[T]) -> type[T]:
     """Return the model of a table, which has the table's name, with the missing fields and their defaults."""
     fields: dict[str, Any] = {}
-    for key in _tables("host-keys.toml")["keys"]:
+    for key in read_tables("host-keys.toml")["keys"]:
         table, name = key["setting"].split(".")
         if table == model.__name__.lower() and name not in model.model_fields:
             fields[name] = (_type_of(key), host_defaults()[key["setting"]])

@@ -1,11 +1,13 @@
 """Load the settings of a build: a commented TOML file with every default, and the user's file that overrides keys.
 
-Only this module reads these files. It reports every mistake in them with file, line, key, value and remedy.
+Only this module reads these files. It reports every mistake in them with file, line, key, value and remedy, and
+translates the keys of earlier versions.
 """
 
 import copy
 import functools
 import itertools
+import json
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -14,14 +16,14 @@ from typing import Any
 from pydantic import TypeAdapter, ValidationError
 
 from consul_docker_host.core.errors import BuildError
+from consul_docker_host.core.report import warn
 from consul_docker_host.core.workspace import Workspace
-from consul_docker_host.settings.deprecated import translate, translate_empty_selection, warn_without_effect
 from consul_docker_host.settings.files import missing_files
-from consul_docker_host.settings.mistakes import key_location, mistake_reason
-from consul_docker_host.settings.model import WITHOUT_RULES, Fault, Service, Settings, Table
-from consul_docker_host.settings.names import Location, meant_keys
-from consul_docker_host.settings.positions import find_lines
-from consul_docker_host.settings.sources import SINGLE_KEYS, Source, explained, merge, read_toml
+from consul_docker_host.settings.mistakes import key_location, meant_keys, mistake_reason
+from consul_docker_host.settings.model import Fault, Registrator, Service, Settings, Table
+from consul_docker_host.settings.sources import SINGLE_KEYS, Source, default_of, explained, merge, read_toml
+from consul_docker_host.settings.syntax import Location, find_lines
+from consul_docker_host.settings.translations import FORMER_ACCESS
 
 CONSULS_SERVICE = "service"
 # A report has at most this many lines of this length, because the wrong file has mistakes without end.
@@ -29,6 +31,7 @@ MOST_MISTAKES = 100
 LONGEST_LINE = 600
 # Yields the faults of the files that settings name.
 FileCheck = Callable[[Settings], Iterator[Fault]]
+IMAGE_ONLY = ("image", "resync", "ttl", "ttl_refresh", "deregister")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -49,29 +52,28 @@ def load_settings(defaults: Path, *overrides: Path | Source, check_files: FileCh
     base = read_toml(defaults)
     own, merged = [], dict(base.tables)
     for each in overrides:
-        source, merged = _apply(translate(read_toml(each) if isinstance(each, Path) else each), merged)
+        source, merged = _apply(_translate_write_access(read_toml(each) if isinstance(each, Path) else each), merged)
         own.append(source)
-    settings, mistakes = _validate(translate_empty_selection(merged, own), base.tables)
+    settings, mistakes = _validate(_translate_empty_selection(merged, own), base.tables)
     if settings:
         wrong = [key for mistake in mistakes for key in mistake.keys]
-        checks: list[Callable[[], Iterator[Mistake]]] = [functools.partial(_broken_rules, settings)]
-        if check_files:
-            checks.append(lambda: (_mistake((), fault) for fault in check_files(settings)))
-        broken = [mistake for check in checks for mistake in check()]
+        of_files = (_mistake((), fault) for fault in check_files(settings)) if check_files else ()
+        broken = [*broken_rules(settings), *of_files]
         mistakes += [mistake for mistake in broken if not _depends_on(mistake, wrong)]
     if settings is None or mistakes:
         lines = _lines(mistakes[:MOST_MISTAKES], base, own)
-        count = f"more than {MOST_MISTAKES} mistakes" if len(mistakes) > MOST_MISTAKES else _count(len(lines))
+        number = f"more than {MOST_MISTAKES}" if len(mistakes) > MOST_MISTAKES else len(lines)
+        count = f"{number} mistake{'' if number == 1 else 's'}"
         raise BuildError("\n".join(lines), hint=f"{count}; {explained(f'{defaults} explains every key')}")
-    warn_without_effect(settings.registrator, base, own)
+    _warn_without_effect(settings.registrator, base, own)
     return settings
 
 
 def load_values(defaults: Path, *overrides: Path) -> Settings:
     """Return the settings with valid values. The rules between keys are not checked, because a build may --set some."""
-    base, own = read_toml(defaults), [translate(read_toml(each)) for each in overrides]
+    base, own = read_toml(defaults), [_translate_write_access(read_toml(each)) for each in overrides]
     merged = functools.reduce(merge, (each.tables for each in own), dict(base.tables))
-    settings, mistakes = _validate(translate_empty_selection(merged, own), base.tables)
+    settings, mistakes = _validate(_translate_empty_selection(merged, own), base.tables)
     if settings is None or mistakes:
         raise BuildError("\n".join(_lines(mistakes[:MOST_MISTAKES], base, own)), hint=explained())
     return settings
@@ -111,7 +113,7 @@ def _validate(merged: dict[str, Any], defaults: Mapping[str, Any]) -> tuple[Sett
     Return no settings if the defaults themselves are wrong.
     """
     try:
-        return Settings.model_validate(merged, context=WITHOUT_RULES), []
+        return Settings.model_validate(merged), []
     except ValidationError as error:
         details = error.errors()[: MOST_MISTAKES + 1]
     mistakes = []
@@ -124,7 +126,7 @@ def _validate(merged: dict[str, Any], defaults: Mapping[str, Any]) -> tuple[Sett
     for mistake in mistakes:
         _replace(repaired, mistake.location, defaults)
     try:
-        return Settings.model_validate(repaired, context=WITHOUT_RULES), mistakes
+        return Settings.model_validate(repaired), mistakes
     except ValidationError:
         return None, mistakes
 
@@ -134,7 +136,7 @@ def _service_mistakes(tables: object) -> Iterator[Mistake]:
     if not isinstance(tables, list):
         return
     try:
-        TypeAdapter(tuple[Service, ...]).validate_python(tables, context=WITHOUT_RULES)
+        TypeAdapter(tuple[Service, ...]).validate_python(tables)
     except ValidationError as error:
         for detail in error.errors()[:MOST_MISTAKES]:
             reason = mistake_reason({**detail, "loc": ("services", *detail["loc"])})
@@ -144,12 +146,18 @@ def _service_mistakes(tables: object) -> Iterator[Mistake]:
 
 def _replace(tables: dict[str, Any], location: Location, defaults: Mapping[str, Any]) -> None:
     """Replace a wrong value by its default, and remove an unknown key."""
-    if location[0] == "services":
-        _replace_in_services(tables, location)
-        return
-    if location[0] == "applications":
-        _replace_in_applications(tables, location)
-        return
+    match location:
+        case ["services" | "applications" as name]:
+            tables[name] = []
+        case ["services", *_]:
+            _replace_in_services(tables, location)
+        case ["applications", *_]:
+            _replace_in_applications(tables, location)
+        case _:
+            _replace_by_default(tables, location, defaults)
+
+
+def _replace_by_default(tables: dict[str, Any], location: Location, defaults: Mapping[str, Any]) -> None:
     # An item of a list is replaced with its list.
     *parents, key = itertools.takewhile(lambda part: isinstance(part, str), location)
     node, default = tables, defaults
@@ -163,10 +171,8 @@ def _replace(tables: dict[str, Any], location: Location, defaults: Mapping[str, 
 
 def _replace_in_services(tables: dict[str, Any], location: Location) -> None:
     """Remove a wrong value of a service; its name, which has no default, becomes one that no rule refers to."""
-    _, index, *keys = (*location, 0) if len(location) == 1 else location
-    if len(location) == 1:
-        tables["services"] = []
-    elif not keys:
+    _, index, *keys = location
+    if not keys:
         tables["services"][index] = {"name": f"service-{index}"}
     elif keys[0] == "name":
         tables["services"][index]["name"] = f"service-{index}"
@@ -180,25 +186,22 @@ def _replace_in_services(tables: dict[str, Any], location: Location) -> None:
 
 def _replace_in_applications(tables: dict[str, Any], location: Location) -> None:
     """Remove a wrong value of an application; a key without a default gets a placeholder."""
-    if len(location) == 1:
-        tables["applications"] = []
-        return
     entries, index = tables["applications"], location[1]
     kept = {key: value for key, value in entries[index].items() if key != location[2]} if location[2:] else {}
     entries[index] = {"name": f"application-{index}", "directory": ""} | kept
 
 
-def _broken_rules(table: Table, home: Location = ()) -> Iterator[Mistake]:
+def broken_rules(table: Table, home: Location = ()) -> Iterator[Mistake]:
     """Yield the broken rules between keys of a table, and of the tables within it."""
     for fault in table.faults():
         yield _mistake(home, fault)
     for name, value in table:
         if isinstance(value, Table):
-            yield from _broken_rules(value, (*home, name))
+            yield from broken_rules(value, (*home, name))
         elif isinstance(value, tuple):
             for index, item in enumerate(value):
                 if isinstance(item, Table):
-                    yield from _broken_rules(item, (*home, name, index))
+                    yield from broken_rules(item, (*home, name, index))
 
 
 def _mistake(home: Location, fault: Fault) -> Mistake:
@@ -220,7 +223,7 @@ def _lines(mistakes: Sequence[Mistake], base: Source, own: Sequence[Source]) -> 
     """Return one line per mistake, in the order of the sources, the defaults last."""
     placed = []
     sources = (*own, base)
-    lines = [positions(source) for source in sources]
+    lines = [_key_lines(source) for source in sources]
     for mistake in mistakes:
         index, line = _position(mistake, lines)
         position = f"{sources[index].name}:{line}" if line else sources[index].name
@@ -234,7 +237,7 @@ def _shortened(line: str) -> str:
     return line if len(line) <= LONGEST_LINE else f"{line[:half]}...{line[-half:]}"
 
 
-def positions(source: Source) -> Mapping[Location, int]:
+def _key_lines(source: Source) -> Mapping[Location, int]:
     """Return the line of each key of a source; 0 for one without lines."""
     return find_lines(source.text) if source.text else dict.fromkeys(_locations(source.tables), 0)
 
@@ -273,5 +276,66 @@ def _dotted(location: Location) -> str:
     return ".".join(part if part and part.isprintable() else repr(part) for part in parts)
 
 
-def _count(number: int) -> str:
-    return "1 mistake" if number == 1 else f"{number} mistakes"
+def _translate_write_access(source: Source) -> Source:
+    """Return the source with consul.access in place of consul.write_access."""
+    value = default_of(source.tables, ("consul", "write_access"))
+    if value is None:
+        return source
+    where = _place_of(source, "consul", "write_access")
+    access = FORMER_ACCESS.get(str(value).lower())
+    if not access:
+        hint = 'write consul.access = "open" for containers, or "read" for host'
+        raise BuildError(f"{where}: {value!r} is neither containers nor host", hint=hint)
+    consul = {key: each for key, each in source.tables["consul"].items() if key != "write_access"}
+    if str(consul.setdefault("access", access)).lower() != access:
+        reason = f"{value!r} contradicts consul.access = {consul['access']!r}"
+        raise BuildError(f"{where}: {reason}", hint="remove consul.write_access")
+    warn(f'{where}: is deprecated; use consul.access = "{access}"')
+    return replace(source, tables={**source.tables, "consul": consul})
+
+
+def _translate_empty_selection(merged: dict[str, Any], own: Sequence[Source]) -> dict[str, Any]:
+    """Return the tables with "none" for a user's own empty docker.applications, which selects no application."""
+    key = ("docker", "applications")
+    sources = [source for source in own if default_of(source.tables, key) is not None]
+    if not (sources and merged.get("applications") and default_of(merged, key) == []):
+        return merged
+    warn(f'{_place_of(sources[-1], *key)}: [] selects no application; write ["none"], or remove the key')
+    return merge(merged, {"docker": {"applications": ["none"]}})
+
+
+def _warn_without_effect(registrator: Registrator, defaults: Source, own: Sequence[Source]) -> None:
+    """Warn about each changed key that only Registrator's image reads, if the built-in registrar runs instead."""
+    if not registrator.enabled or registrator.engine != "native":
+        return
+    for key in IMAGE_ONLY:
+        sources = [source for source in own if key in source.tables.get("registrator", {})]
+        if sources and getattr(registrator, key) != defaults.tables["registrator"][key]:
+            where = _place_of(sources[-1], "registrator", key)
+            warn(f'{where}: has no effect on the built-in registrar; remove it, or set registrator.engine = "image"')
+
+
+def _place_of(source: Source, *key: str) -> str:
+    line = find_lines(source.text).get(key)
+    return f"{source.name}{f':{line}' if line else ''}: {'.'.join(key)}"
+
+
+def effective_lines(work: Workspace, sources: Sequence[Source]) -> Iterator[str]:
+    """Yield `KEY = VALUE  # SOURCE` for each key, with the value as JSON; raise BuildError for mistakes."""
+    defaults = dict(_values(project_settings(work).model_dump(mode="json")))
+    for key, value in _values(project_settings(work, *sources).model_dump(mode="json")):
+        names = [source.name for source in sources if default_of(source.tables, key) is not None]
+        origin = names[-1] if names else "default" if defaults.get(key) == value else "follows from another key"
+        yield f"{'.'.join(map(_written, key))} = {json.dumps(value, ensure_ascii=False)}  # {origin}"
+
+
+def _values(table: Mapping[str, Any], above: tuple[str, ...] = ()) -> Iterator[tuple[tuple[str, ...], Any]]:
+    for name, value in table.items():
+        if isinstance(value, Mapping) and value:
+            yield from _values(value, (*above, name))
+        else:
+            yield (*above, name), value
+
+
+def _written(name: str) -> str:
+    return name if name.isidentifier() else json.dumps(name, ensure_ascii=False)

@@ -1,32 +1,58 @@
-"""Translate pydantic's errors: each becomes a sentence with the wrong value and its remedy."""
+"""Translate pydantic's errors: each becomes a sentence with the wrong value and its remedy.
 
+For an unknown key, the remedy is our name for one of another file, the right table, or the nearest key.
+"""
+
+import difflib
 import json
 import re
-from collections.abc import Callable, Mapping, Sequence
+import types
+import typing
+from collections.abc import Iterator, Mapping, Sequence
 
 from pydantic import BaseModel
 from pydantic.fields import FieldInfo
 from pydantic_core import ErrorDetails
 
+from consul_docker_host.settings.host_keys import read_host_keys
 from consul_docker_host.settings.model import Settings
-from consul_docker_host.settings.names import Location, all_tables, suggest_key, table_of
-from consul_docker_host.settings.translations import ACL
+from consul_docker_host.settings.syntax import Location
+from consul_docker_host.settings.translations import ACL, TRANSLATIONS
 
 # A value is shown so that it can be recognised, and is cut to this length.
 LONGEST = 60
+# By pydantic's name of the error.
+REASONS = {
+    "missing": "is missing",
+    "value_error": "{context[error]}",
+    "literal_error": "{value} is not valid; use {context[expected]}",
+    "string_type": "must be a string in quotes, not {value}",
+    "int_type": "{value} is not a whole number",
+    "bool_type": "{value} is not true or false",
+}
+# A message lists at most this many names; its hint names the file that explains all of them.
+FEW = 8
 
 
 def mistake_reason(detail: ErrorDetails) -> str:
     """Return the reason and the remedy for one of pydantic's errors."""
     error_type, value, location = detail["type"], detail["input"], key_location(detail["loc"])
     context = detail.get("ctx", {})
-    if error_type == "value_error":
-        return str(context["error"])
-    if error_type == "literal_error":
-        return _choice_reason(value, str(context["expected"]), location)
-    if error_type in REASONS:
-        return REASONS[error_type](value, location)
-    return f"{shown(value)}: {detail['msg']}"
+    match error_type:
+        case "extra_forbidden":
+            # The value is not shown: it may be a key or a token.
+            return suggest_key(location)
+        case "literal_error" if location == ("consul", "acl") and isinstance(value, Mapping):
+            return f"is a table, as in Consul's own files; {ACL}, and consul.agent_token_file for the agent's token"
+        case "tuple_type" | "list_type":
+            return _list_reason(value, location)
+        case "model_type" | "model_attributes_type" | "dict_type":
+            return _table_reason(value, location)
+        case "greater_than_equal" | "less_than_equal":
+            return _range_reason(value, location)
+    return REASONS.get(error_type, "{value}: {message}").format(
+        value=shown(value), message=detail["msg"], context=context
+    )
 
 
 def key_location(location: Sequence[int | str]) -> Location:
@@ -44,21 +70,6 @@ def shown(value: object) -> str:
         return "a list"
     text = repr(value) if isinstance(value, str | int | float) else str(value)
     return text if len(text) <= LONGEST else f"{text[:LONGEST]}..."
-
-
-def _text_reason(value: object, location: Location) -> str:
-    del location
-    return f"must be a string in quotes, not {shown(value)}"
-
-
-def _flag_reason(value: object, location: Location) -> str:
-    del location
-    return f"{shown(value)} is not true or false"
-
-
-def _number_reason(value: object, location: Location) -> str:
-    del location
-    return f"{shown(value)} is not a whole number"
 
 
 def _list_reason(value: object, location: Location) -> str:
@@ -81,19 +92,10 @@ def _table_reason(value: object, location: Location) -> str:
     return f"must be a table in {{ }}, not {shown(value)}"
 
 
-def _choice_reason(value: object, expected: str, location: Location) -> str:
-    if location == ("consul", "acl") and isinstance(value, Mapping):
-        return f"is a table, as in Consul's own files; {ACL}, and consul.agent_token_file for the agent's token"
-    return f"{shown(value)} is not valid; use {expected}"
-
-
 def _field(location: Location) -> FieldInfo:
     """Return the field at the location, which the models have."""
-    model: type[BaseModel] = Settings
-    names = [part for part in location if isinstance(part, str)]
-    for name in names[:-1]:
-        model = table_of(model.model_fields[name].annotation) or model
-    return model.model_fields[names[-1]]
+    *table, name = (part for part in location if isinstance(part, str))
+    return fields_of(table)[name]
 
 
 def _range_reason(value: object, location: Location) -> str:
@@ -104,29 +106,77 @@ def _range_reason(value: object, location: Location) -> str:
     return f"{shown(value)} is out of range; it must be between {low} and {high}"
 
 
-def _missing_reason(value: object, location: Location) -> str:
-    del value, location
-    return "is missing"
+def suggest_key(location: Location, *, is_table: bool = False) -> str:
+    """Return what to write instead of the unknown key at ``location``, which with ``is_table`` names a table there."""
+    *parents, last = (part for part in location if isinstance(part, str))
+    table, key = tuple(parents), last.lower().replace("-", "_")
+    fields = list(fields_of(table))
+    if key in fields and not is_table:
+        return f"unknown key; did you mean {key}?"
+    if translated := TRANSLATIONS.get(table, {}).get(key):
+        return f"unknown key; {translated}" if translated.startswith(("use ", "write ")) else translated
+    if setting := next((each.setting for each in read_host_keys() if each.name == last), ""):
+        return f"unknown key; use {setting}; {last} is a key of /etc/default/consul-docker-host on a host"
+    homes = [home for home, names in all_tables() if key in names and home != table]
+    if homes:
+        return f"unknown key here; {_belongs(homes, key)}"
+    dotted = {name: ".".join((*home, name)) for home, names in all_tables() for name in names}
+    # A likely key of this table, else a likely one of another table, else whatever is nearest here.
+    for choices, cutoff in ((fields, 0.8), (list(dotted), 0.8), (fields, 0.5)):
+        if near := difflib.get_close_matches(key, choices, n=1, cutoff=cutoff):
+            return f"unknown key; did you mean {near[0] if choices is fields else dotted[near[0]]}?"
+    return f"unknown key; known here: {', '.join(fields)}" if len(fields) < FEW else "unknown key"
 
 
-def _unknown_reason(value: object, location: Location) -> str:
-    # The value is not shown: it may be a key or a token.
-    del value
-    return suggest_key(location)
+def meant_keys(location: Location, suggestion: str) -> tuple[Location, ...]:
+    """Return the keys that a suggestion names: rules about them mean nothing until the unknown key is corrected."""
+    table = tuple(part for part in location[:-1] if isinstance(part, str))
+    words = set(re.findall(r"[a-z_]+(?:\.[a-z_]+)*", suggestion))
+    dotted = {(*home, name) for home, names in all_tables() for name in names}
+    absolute = [tuple(word.split(".")) for word in words]
+    relative = [(*table, word) for word in words] if "did you mean" in suggestion else []
+    moved = [(*home, location[-1]) for home, names in all_tables() if f"[{'.'.join(home)}]" in suggestion]
+    return tuple(key for key in (*absolute, *relative, *moved) if len(key) > 1 and key in dotted)
 
 
-# By pydantic's name of the error.
-REASONS: Mapping[str, Callable[[object, Location], str]] = {
-    "missing": _missing_reason,
-    "extra_forbidden": _unknown_reason,
-    "string_type": _text_reason,
-    "int_type": _number_reason,
-    "bool_type": _flag_reason,
-    "tuple_type": _list_reason,
-    "list_type": _list_reason,
-    "model_type": _table_reason,
-    "model_attributes_type": _table_reason,
-    "dict_type": _table_reason,
-    "greater_than_equal": _range_reason,
-    "less_than_equal": _range_reason,
-}
+def _belongs(homes: list[tuple[str, ...]], key: str) -> str:
+    shown = [_brackets(home) for home in homes]
+    if () in homes:
+        return f"write {_brackets((key,))} at the top level"
+    if len(homes) == 1 and (*homes[0], key) in dict(all_tables()):
+        return f"write {_brackets((*homes[0], key))}"
+    return f"it is a key of {' and '.join(word for word in shown if word)}"
+
+
+def _brackets(table: tuple[str, ...]) -> str:
+    if not table:
+        return ""
+    return f"[[{'.'.join(table)}]]" if table[0] in {"services", "applications"} else f"[{'.'.join(table)}]"
+
+
+def fields_of(table: Sequence[str]) -> Mapping[str, FieldInfo]:
+    """Return the fields of a table by name, found through the models' annotations."""
+    model: type[BaseModel] = Settings
+    for part in table:
+        model = table_of(model.model_fields[part].annotation) or model
+    return model.model_fields
+
+
+def all_tables() -> Iterator[tuple[tuple[str, ...], tuple[str, ...]]]:
+    """Yield each table of the settings with the names of its fields, the top level first."""
+    waiting: list[tuple[tuple[str, ...], type[BaseModel]]] = [((), Settings)]
+    while waiting:
+        home, model = waiting.pop(0)
+        yield home, tuple(model.model_fields)
+        for name, field in model.model_fields.items():
+            inner = table_of(field.annotation)
+            if inner:
+                waiting.append(((*home, name), inner))
+
+
+def table_of(annotation: object) -> type[BaseModel] | None:
+    """Return the model within an annotation such as ``tuple[Service, ...]``; None where it holds plain values."""
+    if isinstance(annotation, type) and not isinstance(annotation, types.GenericAlias):
+        return annotation if issubclass(annotation, BaseModel) else None
+    inner = (table_of(argument) for argument in typing.get_args(annotation))
+    return next((model for model in inner if model), None)

@@ -6,7 +6,7 @@ The defaults are those of settings.toml. A field has one of its own only if the 
 import re
 from collections.abc import Iterator, Mapping
 from ipaddress import IPv4Network
-from typing import Annotated, Literal, NamedTuple, Self, get_args
+from typing import Annotated, Literal, NamedTuple, get_args
 
 from pydantic import (
     AfterValidator,
@@ -16,12 +16,9 @@ from pydantic import (
     Field,
     StrictBool,
     StrictInt,
-    ValidationError,
     ValidationInfo,
     field_validator,
-    model_validator,
 )
-from pydantic_core import InitErrorDetails, PydanticCustomError
 
 from consul_docker_host.core.versions import is_within
 from consul_docker_host.core.workspace import PROJECT
@@ -33,8 +30,6 @@ from consul_docker_host.settings.spelling import as_text, as_type
 from consul_docker_host.settings.translations import NEVER, decided_keys
 lazy from host_program.consul import releases
 
-# Validation context: the caller checks the rules between keys itself, once it knows which values are wrong.
-WITHOUT_RULES = {"with_rules": False}
 # The words that select every application, or none of them.
 SELECTIONS = ("all", "none")
 ApplicationName = Annotated[
@@ -62,7 +57,7 @@ class Table(BaseModel):
     model_config = ConfigDict(extra="forbid", frozen=True, defer_build=True)
 
     def faults(self) -> Iterator[Fault]:
-        """Yield each broken rule between several keys of this table."""
+        """Yield each broken rule between several keys of this table; validation checks only single values."""
         yield from ()
 
     @field_validator("*", mode="before")
@@ -75,22 +70,6 @@ class Table(BaseModel):
         if not is_table and join_tokens.TOKEN.search(repr(value)):
             raise ValueError(join_tokens.REFUSAL)
         return as_type(annotation, value)
-
-    @model_validator(mode="after")
-    def _rules(self, info: ValidationInfo) -> Self:
-        if info.context == WITHOUT_RULES:
-            return self
-        errors = [
-            InitErrorDetails(
-                type=PydanticCustomError("rule", "{reason}", {"reason": reason}),
-                loc=(key,) if key else (),
-                input=None,
-            )
-            for key, reason, *_ in self.faults()
-        ]
-        if errors:
-            raise ValidationError.from_exception_data(type(self).__name__, errors)
-        return self
 
 
 class Package(Table):
@@ -108,7 +87,7 @@ class Package(Table):
 class Overlay(Table):
     """The user's own files in the package."""
 
-    directory: own_package.Directory
+    directory: v.Text
     modes: own_package.Modes
     replace: tuple[v.Text, ...] = ()
 

@@ -78,5 +78,4 @@ def checked_mode(value: object) -> object:
 
 Name = Annotated[StrictStr, AfterValidator(package_name)]
 Depends = tuple[Annotated[str | Mapping[Format, str], BeforeValidator(checked_dependency)], ...]
-Directory = v.Text
 Modes = Mapping[str, Annotated[str, BeforeValidator(checked_mode)]]

@@ -4,40 +4,46 @@ It has the keys, types and choices. Formats and rules between keys are left to t
 rejects a file that builds.
 """
 
+import re
 import typing
 from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Literal
 
 from pydantic import BaseModel
 from pydantic_core import to_jsonable_python
 
-from consul_docker_host.settings.comments import read_comments, read_example_comments, read_service_comments
-from consul_docker_host.settings.deprecated import ACCESS
 from consul_docker_host.settings.model import Settings
 from consul_docker_host.settings.sources import read_toml
 from consul_docker_host.settings.spelling import WHOLE_NUMBER, alternatives, choice_spellings
 from consul_docker_host.settings.syntax import FLAGS
+from consul_docker_host.settings.translations import FORMER_ACCESS
 
 Schema = dict[str, Any]
 
 DRAFT = "http://json-schema.org/draft-07/schema#"
 BOUNDS = {"ge": "minimum", "le": "maximum"}
 WRITE_ACCESS = 'Deprecated: use access = "open" for "containers", and "read" for "host".'
+TABLE = re.compile(r"\[([a-z_.]+)\]\s*(?:#\s*(.*))?")
+KEY = re.compile(r"([a-z_]+) = ")
+COMMENT = re.compile(r"\s*# ?(.*)")
+# A value in quotes may contain a #, so the comment begins behind the last quote or bracket.
+TRAILING = re.compile(r"(?:\"[^\"]*\"|\[[^\]]*\]|[^\"#\[])*# (.*)")
 
 
 def json_schema(defaults: Path) -> dict[str, Any]:
     """Return the JSON Schema of a user's file, with the descriptions and defaults of the file ``defaults``."""
     source = read_toml(defaults)
     comments = read_comments(source.text)
-    services = read_service_comments(comments)
+    services = read_example_comments("services", comments.services)
     applications = read_example_comments("applications", comments.applications)
     texts = {
         name: text for each in (services, applications, comments) for name, text in (each.tables | each.keys).items()
     }
     schema = _table(Settings, "", source.tables, texts)
     schema["properties"]["consul"]["properties"]["write_access"] = {
-        **_choice(tuple(ACCESS)),
+        **_choice(tuple(FORMER_ACCESS)),
         "description": WRITE_ACCESS,
         "deprecated": True,
         "deprecationMessage": WRITE_ACCESS,  # VS Code's own keyword
@@ -99,3 +105,49 @@ def _words(words: Iterable[str]) -> Schema:
     """Return the schema of these words in any letter case; the patterns of JSON Schema have no flag for that."""
     patterns = ("".join(f"[{each}{each.upper()}]" if each.isalpha() else each for each in word) for word in words)
     return {"type": "string", "pattern": f"^({'|'.join(patterns)})$"}
+
+
+@dataclass(kw_only=True)
+class Commented:
+    """The comments of settings.toml: of each table, and of each key by its dotted name."""
+
+    tables: dict[str, str]
+    keys: dict[str, str]
+    services: str
+    applications: str = ""
+
+
+def read_comments(text: str) -> Commented:
+    """Return the comments; one above several keys belongs to all of them, one behind a key may go on below it."""
+    comments = Commented(tables={}, keys={}, services="")
+    home, above, last = "", [""], ""
+    text, mark, applications = text.partition("# Applications that hosts run")
+    comments.applications = f"{mark}{applications}".strip()
+    head, mark, services = text.partition("# Services of the host itself")
+    comments.services = f"{mark}{services}".strip()
+    for line in head.splitlines():
+        if match := TABLE.match(line):
+            home = match[1]
+            comments.tables[home] = match[2] or " ".join(above).strip()
+            above, last = [], ""
+        elif match := KEY.match(line):
+            last = f"{home}.{match[1]}"
+            trailing = TRAILING.match(line)
+            comments.keys[last] = trailing[1] if trailing else " ".join(above).strip()
+            above = above if not trailing else []
+        elif line.startswith(" ") and (match := COMMENT.match(line)):
+            comments.keys[last] += f" {match[1]}"
+        elif match := COMMENT.match(line):
+            above = [*above, match[1]] if not last else [match[1]]
+            last = ""
+        else:
+            above, last = [], ""
+    return comments
+
+
+def read_example_comments(name: str, text: str) -> Commented:
+    """Return the comments within the example of a list of tables; its first line describes the list."""
+    lines = (line.removeprefix("#").removeprefix(" ") for line in text.splitlines())
+    example = read_comments("\n".join(re.sub(r"^\[(\[.*?\])\]", r"\1", line) for line in lines))
+    example.tables[name] = text.partition("\n")[0].strip("#: ")
+    return example

@@ -17,9 +17,8 @@ from consul_docker_host.core.errors import BuildError, Mistakes
 from consul_docker_host.core.incomplete import refuse_incomplete
 from consul_docker_host.core.invocation import command
 from consul_docker_host.core.workspace import Workspace
-from consul_docker_host.settings.limits import check_structure, read_limited
 from consul_docker_host.settings.metadata import without_query
-from consul_docker_host.settings.syntax import decode, explain_syntax, load_toml
+from consul_docker_host.settings.syntax import check_structure, decode, explain_syntax, load_toml, read_limited
 
 STANDARD_INPUT = "-"
 SINGLE_KEYS = "--set"
@@ -103,23 +102,17 @@ def read_given_file(name: str) -> Source:
         raise BuildError("--settings: is empty (a variable without a value?)", hint=hint)
     if name == STANDARD_INPUT:
         source = parse_toml("standard input", read_limited("standard input", sys.stdin.buffer))
+    elif Path(name).is_dir():
+        raise BuildError(f"--settings {name}: is a directory", hint=hint)
+    elif not Path(name).exists():
+        refuse_incomplete(Path(name), f"--settings {name}")
+        raise BuildError(f"--settings {name}: no such file", hint=hint)
     else:
-        source = read_path(name, hint)
+        source = read_toml(Path(name))
     if not source.text.strip():
         # A command whose output is used may have failed.
         raise BuildError(f"--settings {name}: has no text", hint=hint)
     return source
-
-
-def read_path(name: str, hint: str) -> Source:
-    """Return the settings file with this name."""
-    path = Path(name)
-    if path.is_dir():
-        raise BuildError(f"--settings {name}: is a directory", hint=hint)
-    if not path.exists():
-        refuse_incomplete(path, f"--settings {name}")
-        raise BuildError(f"--settings {name}: no such file", hint=hint)
-    return read_toml(path)
 
 
 def read_toml(path: Path) -> Source:

@@ -19,6 +19,8 @@ ACL = 'use consul.acl = "off", "allow" or "deny", the default policy'
 GOSSIP = "use consul.gossip_key_file, the path of a file on the host that holds the key; never the key itself"
 SCRIPTS = "use consul.local_script_checks"
 ACCESS = 'use consul.access: "open" is the former "containers", and "read" the former "host"'
+# The values of the deprecated consul.write_access, each with its consul.access.
+FORMER_ACCESS = {"containers": "open", "host": "read"}
 BOOTSTRAP_ACLS = (
     "is not supported; run `consul-docker-host consul acl bootstrap` on a server and keep the token out of the settings"
 )

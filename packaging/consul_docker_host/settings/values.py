@@ -84,8 +84,7 @@ def bind_address(value: str) -> str:
     """Accept the address of a host, or the network in which each host has one."""
     if "/" not in value:
         return unicast_address(value)
-    rules = values
-    return str(rules.normalise(rules.Key("address"), value))
+    return values.normalise(values.Key("address"), value)
 
 
 def as_on_host(kind: str, value: str) -> str:

@@ -11,10 +11,12 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
+import yaml
+
 from consul_docker_host.package import archive_sources, symlinks
 from consul_docker_host.package.description import Format
 from consul_docker_host.package.plan import MOVED, Entry, Plan
-from consul_docker_host.snippets import installer, programs, writer
+from consul_docker_host.snippets import installer, programs
 from consul_docker_host.snippets.installer import Download
 
 # User data is too small for documentation.
@@ -86,7 +88,7 @@ def inline_snippet(plan: Plan, scripts: Path) -> str:
         "write_files": files,
         "runcmd": with_symlinks(plan, [block((scripts / "inline.sh").read_text())]),
     }
-    return dump(config, "inline.yaml", plan, title="every file inside", note=INLINE_NOTE)
+    return _snippet_text(config, "inline.yaml", plan, title="every file inside", note=INLINE_NOTE)
 
 
 def with_symlinks(plan: Plan, setup: list[Any]) -> list[Any]:
@@ -120,7 +122,7 @@ def package_snippet(plan: Plan, scripts: Path, downloads: Mapping[Format, Downlo
         without += ["programs", "pinning", "docker-dns"]
     config["runcmd"] = commands(programs.parts(scripts, "package", without=without), values)
     note = ("" if plan.package_url else NO_URL_NOTE) + ("" if plan.install_programs else NO_PROGRAMS_NOTE)
-    return dump(config, "package.yaml", plan, title="installed from a web server or bucket", note=note)
+    return _snippet_text(config, "package.yaml", plan, title="installed from a web server or bucket", note=note)
 
 
 def repository_snippet(plan: Plan, scripts: Path = programs.SCRIPTS) -> str:
@@ -149,7 +151,7 @@ def repository_snippet(plan: Plan, scripts: Path = programs.SCRIPTS) -> str:
     else:
         steps = {"package_update": True, "packages": packages}
     note = "" if plan.install_programs else NO_PROGRAMS_NOTE
-    return dump(config | steps, "repository.yaml", plan, title="installed from its repository", note=note)
+    return _snippet_text(config | steps, "repository.yaml", plan, title="installed from its repository", note=note)
 
 
 def _add_apt_source(plan: Plan, scripts: Path) -> list[str]:
@@ -189,7 +191,7 @@ def root_file(path: str, content: str, *, mode: int = 0o644) -> dict[str, Any]:
     The owner is root, because no other account may exist yet, and an unknown owner makes cloud-init skip later files.
     The mode is quoted, because without quotes YAML reads an octal mode as a decimal number.
     """
-    permissions = writer.Quoted(f"{mode:04o}")
+    permissions = Quoted(f"{mode:04o}")
     return {"path": path, "owner": "root:root", "permissions": permissions, "content": block(content)}
 
 
@@ -199,7 +201,7 @@ def block(text: str) -> str:
     Terraform's `cloudinit_config` declares its parts as 7bit, so cloud-init reads only ASCII from them.
     """
     is_plain = text.isascii() and text.replace("\n", "").replace("\t", "").isprintable()
-    return writer.Block(text) if text and is_plain else writer.Quoted(text)
+    return Block(text) if text and is_plain else Quoted(text)
 
 
 def first_choice(relation: str) -> str:
@@ -207,13 +209,46 @@ def first_choice(relation: str) -> str:
     return relation.partition("|")[0].split()[0]
 
 
-def dump(config: dict[str, Any], name: str, plan: Plan, *, title: str, note: str = "") -> str:
+def _snippet_text(config: dict[str, Any], name: str, plan: Plan, *, title: str, note: str = "") -> str:
     """Return a snippet's text: the header with a ``note`` below it, then the cloud-config."""
-    return HEADER.format(title=title, version=plan.version, name=Path(name).stem) + note + writer.dump(config)
+    return HEADER.format(title=title, version=plan.version, name=Path(name).stem) + note + dump(config)
 
 
-def write_snippet(text: str, path: Path) -> None:
-    """Write a snippet that everybody may read."""
-    path.parent.mkdir(parents=True, exist_ok=True)
-    path.write_text(text)
-    path.chmod(0o644)
+class Block(str):
+    """A text that is written line by line below a bar."""
+
+    __slots__ = ()
+
+
+class Quoted(str):
+    """A text that is written in double quotes."""
+
+    __slots__ = ()
+
+
+# LibYAML takes a sixth of the time of PyYAML's own emitter, but an installation from source may lack it.
+class _Dumper(getattr(yaml, "CSafeDumper", yaml.SafeDumper)):  # type: ignore[misc]
+    """Writes every value where it stands: a snippet has no anchors, so none need to be looked for."""
+
+    def ignore_aliases(self, data: Any) -> bool:
+        """Return True: a value that occurs twice is written twice."""
+        del data
+        return True
+
+
+def _represent_block(dumper: yaml.SafeDumper, text: Block) -> yaml.ScalarNode:
+    return dumper.represent_scalar("tag:yaml.org,2002:str", str(text), style="|")
+
+
+def _represent_quoted(dumper: yaml.SafeDumper, text: Quoted) -> yaml.ScalarNode:
+    return dumper.represent_scalar("tag:yaml.org,2002:str", str(text), style='"')
+
+
+_Dumper.add_representer(Block, _represent_block)
+_Dumper.add_representer(Quoted, _represent_quoted)
+
+
+def dump(value: object) -> str:
+    """Return a value as YAML in ASCII, keys in their order, no line folded."""
+    text: str = yaml.dump(value, Dumper=_Dumper, sort_keys=False, width=4096, allow_unicode=False)
+    return text

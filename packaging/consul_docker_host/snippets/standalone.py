@@ -10,7 +10,7 @@ from consul_docker_host.package.description import Format
 from consul_docker_host.package.plan import Plan, Rendered
 from consul_docker_host.package.standalone import ENVIRONMENT, render_standalone
 from consul_docker_host.package.standalone_settings import with_host_keys
-from consul_docker_host.snippets import writer
+from consul_docker_host.snippets import cloudinit
 from consul_docker_host.snippets.cloudinit import APPEND, KEEP_FAILURE, block, content_keys, first_choice, with_symlinks
 from consul_docker_host.snippets.programs import assignments, parts, programs_script
 
@@ -39,7 +39,7 @@ def standalone_snippet(plan: Plan, work: Workspace, family: Format, host_keys: M
         "write_files": [_entry(file) for file in host.files],
         "runcmd": with_symlinks(plan, setup),
     }
-    return host.header + writer.dump(config)
+    return host.header + cloudinit.dump(config)
 
 
 def _pull(plan: Plan, work: Workspace, host_keys: Mapping[str, str]) -> str:
@@ -54,7 +54,7 @@ def _entry(file: Rendered) -> dict[str, Any]:
     """Return an entry of write_files, without the keys that have cloud-init's defaults."""
     entry: dict[str, Any] = {"path": f"/{file.path}"}
     if file.mode != USUAL_MODE:
-        entry["permissions"] = writer.Quoted(f"{file.mode:04o}")
+        entry["permissions"] = cloudinit.Quoted(f"{file.mode:04o}")
     if file.path == ENVIRONMENT:
         entry["append"] = True
     return entry | content_keys(read_content(file.content))

@@ -12,10 +12,10 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from consul_docker_host.core import programs
-from consul_docker_host.core.apt import offered
 from consul_docker_host.core.checkout import has_commit
 from consul_docker_host.core.errors import BuildError, Mistakes
 from consul_docker_host.core.locks import Lock
+from consul_docker_host.core.programs import offered
 from consul_docker_host.core.report import say, stage
 from consul_docker_host.core.run import find_program, interrupt, network_environment, run
 from consul_docker_host.core.workspace import ROOT, cache_folder, cache_path

@@ -1,24 +1,24 @@
 """Run all validators: the parsers, shellcheck, and lintian and rpmlint on both backends' packages."""
 
 import tempfile
-from collections.abc import Callable, Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 
 from consul_docker_host.core.content import read_content
 from consul_docker_host.core.errors import BuildError, Mistakes
 from consul_docker_host.core.invocation import command
+from consul_docker_host.core.programs import python_program
 from consul_docker_host.core.report import say
 from consul_docker_host.core.run import Result, find_program, run
-from consul_docker_host.core.workspace import Workspace, content_key, only_one
+from consul_docker_host.core.workspace import Workspace, content_key, file_digest, only_one
 from consul_docker_host.package.control import artefact_name
 from consul_docker_host.package.description import FORMATS, Format
 from consul_docker_host.package.plan import Plan
 from consul_docker_host.package.plans import make_keyring_plan, make_plan
 from consul_docker_host.settings.model import Settings
 from consul_docker_host.verify import examine
-from consul_docker_host.verify.memory import remember, was_accepted
-from consul_docker_host.verify.shell import check_scripts, is_shell
+from consul_docker_host.verify.parsers import remember, was_accepted
 
 # Hints below a warning are opinions: lintian's "info" asks for init.d scripts beside units, which no package has today.
 LINTIAN_ARGUMENTS = ("--allow-root", "--pedantic", "--fail-on", "error,warning,pedantic")
@@ -26,6 +26,9 @@ VALIDATORS = ("lintian", "rpmlint")
 VALIDATOR_TIMEOUT = 300.0
 # Writes one format of a plan to a path.
 Builder = Callable[[Plan, Format, Path], None]
+SHEBANG = b"#!/bin/sh"
+PART = b"# shellcheck shell=sh"
+SHELLCHECK_SECONDS = 900.0
 
 
 def verify(work: Workspace, settings: Settings, *, builders: Mapping[str, Builder], is_strict: bool = True) -> None:
@@ -114,3 +117,29 @@ def validator_command(work: Workspace, package: Path) -> list[str]:
     if package.suffix == ".deb":
         return ["lintian", *LINTIAN_ARGUMENTS, str(package)]
     return ["rpmlint", "--strict", "--config", str(work.packaging / "rpmlint.toml"), str(package)]
+
+
+def is_shell(content: bytes) -> bool:
+    """Return whether the first line is a shebang of sh, or one of the first lines is shellcheck's mark of a part."""
+    return content.startswith(SHEBANG) or any(line.startswith(PART) for line in content.splitlines()[:12])
+
+
+def check_scripts(scripts: Iterable[Path], *, source_paths: Sequence[str], cwd: Path | None = None) -> Result:
+    """Return shellcheck's verdict on the scripts; it reads the parts that they source below ``source_paths``.
+
+    A script is checked again after a change of its own, of shellcheck, or of any part among ``scripts``.
+    """
+    program = python_program("shellcheck")
+    contents = {script: ((cwd or Path()) / script).read_bytes() for script in scripts}
+    parts = sorted(content for content in contents.values() if not content.startswith(SHEBANG))
+    around = content_key([file_digest(Path(program)), *parts])
+    keys = {script: content_key(["shellcheck", around, content]) for script, content in contents.items()}
+    new = [str(script) for script, key in keys.items() if not was_accepted(key)]
+    options = ["--shell=sh", "--external-sources", *(f"--source-path={path}" for path in source_paths)]
+    argv = [program, *options, *new]
+    if not new:
+        return Result(argv=tuple(argv), returncode=0, stdout="", stderr="")
+    result = run(argv, cwd=cwd, timeout=SHELLCHECK_SECONDS, check=False)
+    if result.returncode == 0:
+        remember(keys.values())
+    return result

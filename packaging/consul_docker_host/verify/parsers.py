@@ -5,13 +5,14 @@ no verdict. An accepted content is remembered, and not parsed again.
 """
 
 import base64
+import contextlib
 import json
 import os
 import re
 import shutil
 import sys
 import tempfile
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from enum import StrEnum
 from functools import partial
@@ -20,9 +21,8 @@ from pathlib import Path
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.programs import find_validator
 from consul_docker_host.core.run import Result, find_program, run
-from consul_docker_host.core.workspace import content_key
+from consul_docker_host.core.workspace import cache_folder, cache_path, content_key
 from consul_docker_host.package.plan import Entry, Plan
-from consul_docker_host.verify.memory import remember, was_accepted
 from consul_docker_host.verify.rules import UNIT_FOLDERS, Finding, is_own_unit
 lazy from host_program.consul import releases
 
@@ -352,3 +352,15 @@ PARSERS = (
     ),
     Parser(name="guard rules", program="nft", prefixes=("usr/lib/consul-docker-host/",), ask=ask_nft, try_out=try_nft),
 )
+
+
+def was_accepted(key: str) -> bool:
+    """Return whether a validator has accepted the content before."""
+    return cache_path("verified", key).exists()
+
+
+def remember(keys: Iterable[str]) -> None:
+    """Record what a validator has accepted; without a writable cache it is validated again the next time."""
+    with contextlib.suppress(OSError):
+        for key in keys:
+            (cache_folder("verified") / key).touch()

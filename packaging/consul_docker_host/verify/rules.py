@@ -3,7 +3,7 @@
 import json
 import re
 import stat
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from pathlib import Path, PurePosixPath
 
@@ -16,6 +16,7 @@ OWN_PREFIX = "consul-docker-host"
 ROOTS = ("etc/", "usr/bin/", "usr/lib/", "usr/share/")
 SECTION = re.compile(r"\[[A-Z][A-Za-z-]*\]")
 DIRECTIVE = re.compile(r"[A-Z][A-Za-z0-9]*=.*")
+ANY_SECTION, ANY_DIRECTIVE = re.compile(r"\[.*\]"), re.compile(".*=.*")
 PROGRAM = re.compile(r"^Exec[A-Za-z]*=[@+!:-]*(/\S+)", re.MULTILINE)
 # Only disk images have it.
 PRELOAD_UNIT = "consul-docker-host-preload.service"
@@ -62,21 +63,9 @@ def check_own_file(plan: Plan, entry: Entry) -> Iterator[Finding]:
     text = (plan.tree / path).read_text(encoding="utf-8-sig", errors="replace")
     if is_consuls:
         yield from check_json(entry.path, text)
-        return
-    # systemd allows more than we write: spaces around a line and its =, comments in a continued line, X- names.
-    section = continued = False
-    for number, line in enumerate(map(str.strip, text.split("\n")), 1):
-        if line.startswith(("#", ";")):
-            continue
-        was_continued, continued = continued, line.endswith("\\")
-        if was_continued or not line:
-            continue
-        if line.startswith("[") and line.endswith("]"):
-            section = True
-        elif "=" not in line:
-            yield Finding(path=entry.path, line=number, reason=f"is neither a section nor Name=value: {line!r}")
-        elif not section:
-            yield Finding(path=entry.path, line=number, reason="is before the first section")
+    else:
+        # systemd allows more than we write: spaces around a line and its =, and X- names.
+        yield from _check_lines(entry.path, map(str.strip, text.split("\n")), ANY_SECTION, ANY_DIRECTIVE)
 
 
 def is_own_unit(entry: Entry) -> bool:
@@ -122,14 +111,23 @@ def check_json(path: str, text: str) -> Iterator[Finding]:
 
 def check_unit(path: str, text: str) -> Iterator[Finding]:
     """Yield the lines of a unit that systemd would ignore (systemd.syntax(7))."""
+    return _check_lines(path, text.splitlines(), SECTION, DIRECTIVE)
+
+
+def _check_lines(
+    path: str, lines: Iterable[str], header: re.Pattern[str], directive: re.Pattern[str]
+) -> Iterator[Finding]:
     section = continued = False
-    for number, line in enumerate(text.splitlines(), 1):
-        was_continued, continued = continued, line.endswith("\\")
-        if was_continued or not line.strip() or line.startswith(("#", ";")):
+    for number, line in enumerate(lines, 1):
+        # A comment may stand within a continued line.
+        if line.startswith(("#", ";")):
             continue
-        if SECTION.fullmatch(line):
+        was_continued, continued = continued, line.endswith("\\")
+        if was_continued or not line.strip():
+            continue
+        if header.fullmatch(line):
             section = True
-        elif not DIRECTIVE.fullmatch(line):
+        elif not directive.fullmatch(line):
             yield Finding(path=path, line=number, reason=f"is neither a section nor Name=value: {line!r}")
         elif not section:
             yield Finding(path=path, line=number, reason="is before the first section")

@@ -9,7 +9,6 @@ from consul_docker_host.core.errors import BuildError
 from consul_docker_host.package.standalone_settings import _value
 from consul_docker_host.settings.host_keys import read_host_keys
 from consul_docker_host.settings.load import load_settings
-from consul_docker_host.settings.model import WITHOUT_RULES
 from host_program.settings.values import Key, is_ipv6, normalise
 from tests.support.properties import holds
 from tests.unit.kit import DEFAULTS
@@ -63,7 +62,7 @@ def test_the_host_follows_the_builder(key):
     table = getattr(settings, name)
 
     def builder(text):
-        changed = table.model_validate({**dict(table), field: _value(key, text)}, context=WITHOUT_RULES)
+        changed = table.model_validate({**dict(table), field: _value(key, text)})
         return key.built_in(settings.model_copy(update={name: changed}))
 
     def host(text):

@@ -31,7 +31,7 @@ def test_fpm_that_is_asked_for_and_missing_is_reported_with_the_remedy() -> None
 @pytest.mark.usefixtures("_without_fpm")
 def test_without_fpm_auto_is_nfpm_and_says_why() -> None:
     choice = choose_backend("auto")
-    assert choice.backend.name == "nfpm"
+    assert choice.name == "nfpm"
     assert "fpm is not installed" in choice.reason
 
 
@@ -39,5 +39,5 @@ def test_an_fpm_that_is_there_is_taken(tmp_path: Path, monkeypatch: pytest.Monke
     program = fake_program(tmp_path / "bin", "fpm", "")
     monkeypatch.setenv("PATH", path_with(tmp_path / "bin"))
     choice = choose_backend("auto")
-    assert (choice.backend.name, choice.reason) == ("fpm", f"found at {program}")
-    assert choose_backend("nfpm").backend.name == "nfpm"
+    assert (choice.name, choice.reason) == ("fpm", f"found at {program}")
+    assert choose_backend("nfpm").name == "nfpm"

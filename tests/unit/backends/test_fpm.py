@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from consul_docker_host.backends.fpm import FpmBackend, fpm_arguments, write_root
+from consul_docker_host.backends.fpm import build_with_fpm, fpm_arguments, write_root
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.programs import Fpm
 from consul_docker_host.package.description import FORMATS, Format
@@ -104,21 +104,21 @@ def test_the_staged_directories_have_no_mode_of_the_caller_s_umask(plan: Plan, t
 
 
 @pytest.fixture
-def backend(tmp_path: Path) -> FpmBackend:
+def fpm(tmp_path: Path) -> Fpm:
     program = fake_program(tmp_path / "bin", "fpm", FAKE)
-    return FpmBackend(fpm=Fpm(program=program, environment={"GEM_HOME": "/gems", "GEM_PATH": "/gems"}))
+    return Fpm(program=program, environment={"GEM_HOME": "/gems", "GEM_PATH": "/gems"})
 
 
 @pytest.mark.needs("rpm", "binutils", "xz-utils")
 @pytest.mark.parametrize("package_format", FORMATS)
 def test_fpm_sees_nothing_of_the_caller_s_environment(
-    plan: Plan, backend: FpmBackend, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, package_format: Format
+    plan: Plan, fpm: Fpm, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, package_format: Format
 ) -> None:
     for name in ("USER", "LOGNAME", "DEBEMAIL", "RUBYOPT", "LC_TIME", "http_proxy"):
         monkeypatch.setenv(name, "leaks")
     monkeypatch.setenv("TZ", "Asia/Tokyo")
     monkeypatch.setenv("HOME", "/home/somebody")
-    backend.build(plan, package_format, tmp_path / "x")
+    build_with_fpm(fpm, plan, package_format, tmp_path / "x")
     pairs = dict(pair.split("=", 1) for pair in (tmp_path / "x.env").read_text().split("\0") if pair)
     # A shell sets the first three by itself, and every program gets the others.
     assert set(pairs) - {"PWD", "OLDPWD", "_", "XDG_CACHE_HOME", "SUDO_UID"} == {
@@ -136,12 +136,12 @@ def test_fpm_sees_nothing_of_the_caller_s_environment(
 
 
 def test_rpmbuild_that_is_missing_is_reported_before_fpm_starts(
-    plan: Plan, backend: FpmBackend, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    plan: Plan, fpm: Fpm, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("PATH", "/nowhere")
     monkeypatch.setattr("consul_docker_host.core.run.SYSTEM_PATH", "/nowhere")
     with pytest.raises(BuildError) as caught:
-        backend.build(plan, "rpm", tmp_path / "x")
+        build_with_fpm(fpm, plan, "rpm", tmp_path / "x")
     assert str(caught.value) == (
         "rpmbuild is not installed, and fpm needs it\n  apt-get install rpm, or --backend nfpm"
     )
@@ -152,4 +152,4 @@ def test_rpmbuild_that_is_missing_is_reported_before_fpm_starts(
 def test_a_missing_tool_for_a_deb_is_reported_before_fpm_starts(plan, tmp_path, monkeypatch, program, package):
     monkeypatch.setattr("consul_docker_host.backends.fpm.find_program", lambda name: name != program)
     with pytest.raises(BuildError, match=f"{program} is not installed, and fpm needs it\n  apt-get install {package},"):
-        FpmBackend(fpm=Fpm(program=tmp_path / "fpm")).build(plan, "deb", tmp_path / "a.deb")
+        build_with_fpm(Fpm(program=tmp_path / "fpm"), plan, "deb", tmp_path / "a.deb")

@@ -41,7 +41,7 @@ def build_with(work: Workspace, *, backend: str = "nfpm", settings: Path | None 
     build(
         work,
         project_settings(work, *([settings] if settings else [])),
-        choice=choose_backend(backend),
+        backend=choose_backend(backend),
         targets=("deb", "rpm", "cloud-init"),
         key="k",
     )
@@ -270,7 +270,7 @@ def test_the_artefacts_of_the_former_version_go_and_foreign_files_stay(built: Wo
 def test_one_target_alone_leaves_the_others_and_their_sums(built: Workspace) -> None:
     before = snapshot(built.dist)
     replace_in(built.packaging / "settings.toml", "[dns]\nttl = 0 ", "[dns]\nttl = 2 ")
-    build(built, project_settings(built), choice=choose_backend("nfpm"), targets=("deb",), key="other")
+    build(built, project_settings(built), backend=choose_backend("nfpm"), targets=("deb",), key="other")
     after = snapshot(built.dist)
     assert after[DEB] != before[DEB]
     assert (after[RPM], after[SNIPPET]) == (before[RPM], before[SNIPPET])
@@ -299,7 +299,7 @@ def test_the_package_snippet_names_the_packages_in_dist_that_were_made_from_the_
 ) -> None:
     if is_changed:
         replace_in(built.packaging / "settings.toml", "[dns]\nttl = 0 ", "[dns]\nttl = 2 ")
-    build(built, project_settings(built), choice=choose_backend("nfpm"), targets=targets, key="other")
+    build(built, project_settings(built), backend=choose_backend("nfpm"), targets=targets, key="other")
     digests = {"DEB": sums(built)[DEB], "RPM": sums(built)[RPM]}
     assert digests_named(built) == {
         name: digest if name.lower() in targets or not is_changed else "" for name, digest in digests.items()
@@ -308,7 +308,7 @@ def test_the_package_snippet_names_the_packages_in_dist_that_were_made_from_the_
 
 
 def test_a_format_that_dist_lacks_is_named_in_the_table(work: Workspace, capsys: pytest.CaptureFixture[str]) -> None:
-    build(work, project_settings(work), choice=choose_backend("nfpm"), targets=("deb", "cloud-init"), key="k")
+    build(work, project_settings(work), backend=choose_backend("nfpm"), targets=("deb", "cloud-init"), key="k")
     assert digests_named(work) == {"DEB": sums(work)[DEB], "RPM": ""}
     table = " ".join(capsys.readouterr().out.split())
     assert "user data of every cloud; rpm hosts refuse it: dist/ has no rpm dist/install.sh " in table
@@ -321,7 +321,7 @@ def test_without_a_package_of_this_version_there_is_no_package_snippet(
     build(
         built,
         project_settings(built, tmp_path / "my.toml"),
-        choice=choose_backend("nfpm"),
+        backend=choose_backend("nfpm"),
         targets=("cloud-init",),
         key="other",
     )

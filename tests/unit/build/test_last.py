@@ -40,7 +40,7 @@ INPUTS = [
     "CHANGELOG.md",
 ]
 INPUTS += [
-    "packaging/consul_docker_host/package/render.py",
+    "packaging/consul_docker_host/package/plans.py",
     "packaging/packages/consul-docker-host.toml",
     "locks/build.txt",
 ]

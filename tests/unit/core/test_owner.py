@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from consul_docker_host.core.owner import give
+from consul_docker_host.core.workspace import give
 
 USER = 4321
 

@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from consul_docker_host.core.errors import BuildError
-from consul_docker_host.core.run import SYSTEM_PATH, command_line, find_program, follow, run, start
+from consul_docker_host.core.run import SYSTEM_PATH, find_program, follow, run, start
 from consul_docker_host.testbed.speed import scaled
 from tests.unit.kit import fake_program, path_with
 
@@ -88,11 +88,6 @@ def test_programs_are_found_on_the_path_and_in_the_system_s_directories(
     assert find_program("env") == program
     assert find_program("no-such-program") is None
     assert "/usr/sbin" in SYSTEM_PATH
-
-
-def test_a_command_line_can_be_pasted_into_a_shell(tmp_path: Path) -> None:
-    argv = ["printf", "%s|", "a b", "'", "$x", "\\"]
-    assert run(["sh", "-c", command_line(argv)], cwd=tmp_path).stdout == "a b|'|$x|\\|"
 
 
 def test_a_program_in_the_background_writes_its_log(tmp_path: Path) -> None:

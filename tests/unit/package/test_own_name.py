@@ -32,7 +32,7 @@ def test_only_the_files_that_debian_finds_by_the_name_move(own, plan):
 
 
 def test_apt_may_take_it_from_the_repository(own):
-    texts = "".join(file.text for file in archive_sources.keyring_files(own.repository))
+    texts = "".join(file.content.decode() for file in archive_sources.keyring_files(own.repository))
     for field in ("Include", "Package"):
         assert f"{field}: consul consul-docker-host consul-docker-host-archive-keyring acme-host\n" in texts
 

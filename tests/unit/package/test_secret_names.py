@@ -7,13 +7,14 @@ import sys
 import pytest
 
 from consul_docker_host.commands.build import build_into
+from consul_docker_host.core.checkout import is_ignored
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT, Workspace
 from consul_docker_host.image.provision import read_files
 from consul_docker_host.package.plans import make_plan
-from consul_docker_host.package.secret_names import is_ignored, secret_pattern
-from consul_docker_host.project.secret_files import ignore_secrets
+from consul_docker_host.package.secrets import secret_pattern
+from consul_docker_host.project.start import ignore_secrets
 from consul_docker_host.settings.load import project_settings
 
 DIRECTORIES = ("", "shop/", "files/acme/", "secrets/", "shop/secrets/db/", "a/gossip-keys/", "a/my-secrets/", "a.dump/")

@@ -8,7 +8,7 @@ import pytest
 
 from consul_docker_host.core.programs import find_program
 from consul_docker_host.core.run import run
-from consul_docker_host.package.render import write_tree
+from consul_docker_host.package.plans import write_tree
 from consul_docker_host.package.standalone import UnsupportedError, render_standalone, unit_word
 from consul_docker_host.settings.load import project_settings
 from consul_docker_host.verify.parsers import check_rules

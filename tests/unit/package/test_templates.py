@@ -20,14 +20,14 @@ from hypothesis import settings as examples
 from hypothesis import strategies as st
 from pydantic import BaseModel, ValidationError
 
-from consul_docker_host.backends.nfpm import NfpmBackend
+from consul_docker_host.backends.nfpm import build_with_nfpm
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT, Workspace
 from consul_docker_host.package import control
 from consul_docker_host.package.description import PackageDescription, collect_payload, collect_program, load_package
 from consul_docker_host.package.plan import Plan
-from consul_docker_host.package.render import render_tree
+from consul_docker_host.package.plans import render_tree
 from consul_docker_host.package.templates import (
     render_own_template,
     render_template,
@@ -36,7 +36,7 @@ from consul_docker_host.package.templates import (
 )
 from consul_docker_host.settings import metadata
 from consul_docker_host.settings.host_keys import read_host_keys
-from consul_docker_host.settings.load import load_settings
+from consul_docker_host.settings.load import broken_rules, load_settings
 from consul_docker_host.settings.model import Settings
 from consul_docker_host.settings.sources import merge
 from consul_docker_host.snippets import cloudinit
@@ -134,7 +134,7 @@ def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Workspace]:
     (work.root / "archive.asc").write_text(ARCHIVE_KEY)
     with pytest.MonkeyPatch.context() as patch:
         # Compiled once for all examples: a build renders once and has no use for it.
-        patch.setattr("consul_docker_host.package.render.template_environment", functools.cache(template_environment))
+        patch.setattr("consul_docker_host.package.plans.template_environment", functools.cache(template_environment))
         yield work
 
 
@@ -143,9 +143,10 @@ PACKAGE: PackageDescription = load_package(DEFAULTS.parent / "packages" / "consu
 
 def accepted(tables: dict[str, Any]) -> Settings | None:
     try:
-        return Settings.model_validate(tables)
+        settings = Settings.model_validate(tables)
     except ValidationError:
         return None
+    return None if any(broken_rules(settings)) else settings
 
 
 def rendered(settings: Settings, work: Workspace) -> Plan | None:
@@ -293,7 +294,7 @@ PACKAGED: list[dict[str, str]] = [
 def test_the_rpm_holds_the_values_as_they_are(site: Workspace, tmp_path: Path, package: dict[str, str]) -> None:
     plan = rendered(Settings.model_validate(merge(TABLES, {"package": package})), site)
     assert plan is not None
-    NfpmBackend().build(plan, "rpm", tmp_path / "x.rpm")
+    build_with_nfpm(plan, "rpm", tmp_path / "x.rpm")
     query = "%{PACKAGER}|%{VERSION}|%{RELEASE}|%{URL}|%{CHANGELOGNAME}"
     answer = run(["rpm", "-qp", "--qf", query.replace("|", r"\n"), str(tmp_path / "x.rpm")]).stdout.splitlines()
     assert answer[:4] == [package["maintainer"], package["version"], package["revision"], package["homepage"]]

@@ -7,7 +7,7 @@ from consul_docker_host.commands.project import init
 from consul_docker_host.core.invocation import Invocation, started_as
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT
-from consul_docker_host.project.secret_files import ignore_secrets
+from consul_docker_host.project.start import ignore_secrets
 
 pytestmark = pytest.mark.needs("git")
 

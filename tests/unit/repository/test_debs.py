@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from debian.deb822 import Deb822
 
-from consul_docker_host.backends.nfpm import NfpmBackend
+from consul_docker_host.backends.nfpm import build_with_nfpm
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.run import run
 from consul_docker_host.package.plan import Plan
@@ -19,7 +19,7 @@ from tests.support.small_deb import write_deb
 
 def test_the_control_file_is_as_dpkg_reads_it(plan: Plan, tmp_path: Path) -> None:
     path = tmp_path / "consul-docker-host_0.2.0_all.deb"
-    NfpmBackend().build(plan, "deb", path)
+    build_with_nfpm(plan, "deb", path)
     item = read_deb(path, "pool/x.deb")
     stanza = Deb822(item.texts[0])
     wanted = Deb822(run(["dpkg-deb", "--field", str(path)]).stdout)

@@ -1,6 +1,6 @@
 """The comments of settings.toml belong to their keys, also within the example of a service."""
 
-from consul_docker_host.settings.comments import read_comments, read_service_comments
+from consul_docker_host.settings.schema import read_comments, read_example_comments
 
 TEXT = """
 [a]
@@ -18,6 +18,6 @@ one = 1                         # the first
 def test_the_example_of_a_service_is_read_apart():
     comments = read_comments(TEXT)
     assert comments.keys == {"a.one": "the first"}
-    services = read_service_comments(comments)
+    services = read_example_comments("services", comments.services)
     assert services.keys == {"services.name": "its name", "services.checks.tcp": "an address"}
     assert services.tables == {"services": "Services of the host itself, for example", "services.checks": "a check"}

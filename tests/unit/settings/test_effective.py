@@ -1,7 +1,7 @@
 """The effective settings name the last source of each value."""
 
 from consul_docker_host.core.workspace import Workspace
-from consul_docker_host.settings.effective import effective_lines
+from consul_docker_host.settings.load import effective_lines
 from consul_docker_host.settings.sources import parse_toml
 
 

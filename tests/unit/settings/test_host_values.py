@@ -3,7 +3,7 @@
 import pytest
 
 from consul_docker_host.core.errors import BuildError
-from consul_docker_host.settings.host_values import host_values, settings_text
+from consul_docker_host.settings.host_keys import host_values, settings_text
 
 ADDRESS = "169.254.1.1"
 

@@ -7,7 +7,7 @@ import pytest
 import yaml
 
 from consul_docker_host.core.errors import BuildError
-from consul_docker_host.settings.host_values import host_values, refuse_join_conflicts, settings_text
+from consul_docker_host.settings.host_keys import host_values, refuse_join_conflicts, settings_text
 from consul_docker_host.settings.load import load_settings
 from consul_docker_host.snippets.user_data import joined
 from host_program.settings.parser import parse_line

@@ -9,7 +9,7 @@ import pytest
 
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.settings.load import load_settings
-from consul_docker_host.settings.names import suggest_key
+from consul_docker_host.settings.mistakes import suggest_key
 from tests.unit.kit import DEFAULTS
 
 CONFIGURATIONS = {

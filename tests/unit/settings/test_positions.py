@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 
 from consul_docker_host.core.workspace import ROOT
-from consul_docker_host.settings.positions import Location, find_lines
+from consul_docker_host.settings.syntax import Location, find_lines
 from tests.unit.kit import walk
 
 FILES = [path for folder in ("packaging", "tests") for path in walk(ROOT / folder) if path.suffix == ".toml"]

@@ -2,7 +2,7 @@
 
 import re
 
-from consul_docker_host.settings.names import all_tables, fields_of, meant_keys
+from consul_docker_host.settings.mistakes import all_tables, fields_of, meant_keys
 from consul_docker_host.settings.translations import TRANSLATIONS
 
 

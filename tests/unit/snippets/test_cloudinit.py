@@ -1,6 +1,5 @@
 """cloud-init: the same files as the package's, the packages' digests, and no harm to a user's own configuration."""
 
-from pathlib import Path
 from typing import Any
 
 import pytest
@@ -11,8 +10,7 @@ from hypothesis import strategies as st
 from consul_docker_host.core.workspace import ROOT, Workspace
 from consul_docker_host.package.plan import Plan
 from consul_docker_host.snippets import cloudinit
-from consul_docker_host.snippets.cloudinit import Download
-from consul_docker_host.snippets.writer import dump
+from consul_docker_host.snippets.cloudinit import Download, dump
 from tests.support.programs.cloud_init import read_apt_source, read_yaml
 from tests.unit.kit import ARCHIVE_KEY, RICH, plan_of
 
@@ -223,10 +221,3 @@ def test_a_file_s_text_comes_back_from_yaml_as_it_was(text: str) -> None:
 def test_every_text_of_a_file_comes_back(text: str) -> None:
     (file,) = read_yaml(dump([cloudinit.root_file("/x", text)]))
     assert file["content"] == text
-
-
-def test_snippets_are_written_readable_by_all(tmp_path: Path) -> None:
-    path = tmp_path / "new" / "a.yaml"
-    cloudinit.write_snippet("x: ü\n", path)
-    assert path.read_text() == "x: ü\n"
-    assert path.stat().st_mode & 0o777 == 0o644

@@ -3,7 +3,7 @@
 import pytest
 
 from consul_docker_host.core.errors import BuildError
-from consul_docker_host.snippets.own_config import read_own_config
+from consul_docker_host.snippets.user_data import read_own_config
 
 TEXT = "#cloud-config\nruncmd:\n  - |\n    echo ü\n    true\npackages:\n"
 

@@ -7,7 +7,7 @@ from hypothesis import example, given
 from hypothesis import strategies as st
 
 from consul_docker_host.core.workspace import ROOT
-from consul_docker_host.snippets.writer import Block, Quoted, dump
+from consul_docker_host.snippets.cloudinit import Block, Quoted, dump
 from tests.support.programs.cloud_init import read_yaml
 
 TEXTS = st.text(alphabet=" \t\nab#:-|>'\"", max_size=60)
@@ -25,7 +25,7 @@ WITHOUT_LIBYAML = """
 import sys, yaml
 del yaml.CSafeDumper
 sys.path.insert(0, "packaging")
-from consul_docker_host.snippets.writer import Block, Quoted, dump
+from consul_docker_host.snippets.cloudinit import Block, Quoted, dump
 value = {"write_files": [{"mode": Quoted("0644"), "content": Block("one\\n  two\\n")}], "packages": ["nftables"]}
 print(dump(value), end="")
 """

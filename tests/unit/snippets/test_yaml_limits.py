@@ -3,7 +3,7 @@
 import pytest
 
 from consul_docker_host.core.errors import BuildError
-from consul_docker_host.snippets.own_config import read_own_config
+from consul_docker_host.snippets.user_data import read_own_config
 
 LAUGHS = "a0: &a0 [x]\n" + "".join(f"a{n + 1}: &a{n + 1} [{', '.join([f'*a{n}'] * 9)}]\n" for n in range(10))
 CHAIN = "a0: &a0 [x]\n" + "".join(f"a{n + 1}: &a{n + 1} [*a{n}]\n" for n in range(40))

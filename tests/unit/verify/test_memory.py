@@ -2,7 +2,7 @@
 
 import pytest
 
-from consul_docker_host.verify.memory import remember, was_accepted
+from consul_docker_host.verify.parsers import remember, was_accepted
 
 
 def test_only_what_was_accepted_is_remembered() -> None:

@@ -17,7 +17,7 @@ from tests.unit.kit import fake_program, path_with
 
 pytestmark = pytest.mark.slow
 
-BUILDERS = {name: choose_backend(name).backend.build for name in ("nfpm",)}
+BUILDERS = {name: choose_backend(name).build for name in ("nfpm",)}
 
 
 def result(code: int, said: str = "") -> Result:

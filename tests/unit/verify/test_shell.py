@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 
 from consul_docker_host.core.run import Result, run
-from consul_docker_host.verify import shell
-from consul_docker_host.verify.shell import check_scripts, is_shell
+from consul_docker_host.verify import packages
+from consul_docker_host.verify.packages import check_scripts, is_shell
 
 GOOD = '#!/bin/sh\n. "$LIB/part.sh"\necho "$name"\n'
 PART = "# shellcheck shell=sh disable=SC2034\nname=1\n"
@@ -24,7 +24,7 @@ def asked(monkeypatch: pytest.MonkeyPatch) -> list[str]:
         names.extend(Path(word).name for word in argv[1:] if not word.startswith("-"))
         return run(argv, **options)  # type: ignore[arg-type]
 
-    monkeypatch.setattr(shell, "run", note)
+    monkeypatch.setattr(packages, "run", note)
     return names
 
 
@@ -67,7 +67,7 @@ def test_a_new_shellcheck_checks_everything(tmp_path: Path, check: Check, monkey
     newer = tmp_path / "shellcheck"
     newer.write_text(f"#!{sys.executable}\nraise SystemExit(1)\n")
     newer.chmod(0o755)
-    monkeypatch.setattr(shell, "python_program", lambda _: str(newer))
+    monkeypatch.setattr(packages, "python_program", lambda _: str(newer))
     assert check().returncode == 1
 
 

@@ -98,12 +98,12 @@ def test_every_judge_is_asked_about_both_backends_packages(done: list[Any], monk
     asked: list[Any] = []
     monkeypatch.setattr("consul_docker_host.testbed.tools.install", lambda needs: asked.append(needs) or Mistakes())
     monkeypatch.setattr(
-        "consul_docker_host.commands.verify.run_validators",
+        "consul_docker_host.commands.build.run_validators",
         lambda work, _, *, builders, is_strict: asked.append((work, list(builders), is_strict)),
     )
     named = {name: type("Named", (), {"name": name, "build": None}) for name in ("nfpm", "fpm")}
     monkeypatch.setattr(
-        "consul_docker_host.commands.verify.choose_backend", lambda name: type("Choice", (), {"backend": named[name]})
+        "consul_docker_host.commands.build.choose_backend", lambda name: type("Choice", (), {"backend": named[name]})
     )
     commands.verify(strict=True)
     assert asked == [["consul", "fpm", *asked[0][2:]], (Workspace(), ["nfpm", "fpm"], True)]

@@ -37,7 +37,7 @@ def test_documents_are_only_written_for_the_packages_of_these_settings(work: Wor
     settings = project_settings(work)
     with pytest.raises(BuildError, match=r"\.deb: is missing"):
         write_documents(work, settings)
-    build(work, settings, choice=choose_backend("nfpm"), targets=TARGETS, key="")
+    build(work, settings, backend=choose_backend("nfpm"), targets=TARGETS, key="")
     names = [path.name for path in write_documents(work, settings)]
     assert [name.partition(".0")[2] for name in names] == ["_all.deb.spdx.json", "-1.noarch.rpm.spdx.json"]
     document = json.loads((work.dist / names[0]).read_text())
