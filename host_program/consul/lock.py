@@ -54,7 +54,8 @@ class Lock:
         server whose restart takes long:
         https://developer.hashicorp.com/consul/docs/manage/scale/autopilot#dead-server-cleanup
         """
-        status, text = self._renew() if self.session else (NOT_FOUND, "")
+        renewal = f"session/renew/{quote(self.session, safe='')}"
+        status, text = self._send("PUT", renewal) if self.session else (NOT_FOUND, "")
         if status == NOT_FOUND:
             self.session = ""
             self.session = self._create(name, seconds, node)
@@ -64,10 +65,6 @@ class Lock:
         if status != api.OK or text.strip() not in {"true", "false"}:
             raise RefusedError(status, text)
         return text.strip() == "true"
-
-    def _renew(self) -> tuple[int, str]:
-        """Start the session's TTL anew, and return the HTTP status and the answer."""
-        return self._send("PUT", f"session/renew/{quote(self.session, safe='')}")
 
     def release(self) -> int:
         """Destroy the session, which deletes the key if it holds it; return the HTTP status."""
@@ -99,7 +96,5 @@ class Lock:
         return session
 
     def _send(self, method: str, path: str, text: str = "") -> tuple[int, str]:
-        status, body = api.fetch(
-            self.host, path, method=method, token=self.token, content=text.encode(), seconds=SECONDS
-        )
+        status, body = api.Client(self.host, token=self.token, seconds=SECONDS).request(method, path, text.encode())
         return status, body.decode(errors="replace")

@@ -7,8 +7,9 @@ newline ends nothing, and ${ } is a part of a string. The reference is https://g
 from __future__ import annotations
 
 import re
+from collections.abc import Callable, Iterator, Mapping
 from json.decoder import JSONDecodeError, JSONDecoder
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, Optional
 
 # Consul's own files have three levels; a file with many more would exhaust the stack of this program.
 DEPTH_LIMIT = 64
@@ -19,11 +20,14 @@ COMMENT = re.compile(r"(?://|#)[^\n]*|/\*.*?\*/", re.DOTALL)
 WORD = re.compile(r"[^\W\d][\w.-]*")
 NUMBER = re.compile(r"-?(?:0[xX][0-9a-fA-F]+|(?:[0-9]+(?:\.[0-9]*)?|\.[0-9]+)(?:[eE][+-]?[0-9]+)?)")
 JSON_NUMBER = re.compile(r"-?(?:0|[1-9][0-9]*)(?:\.[0-9]+)?(?:[eE][+-]?[0-9]+)?")
-JSON_WORDS = {"true": True, "false": False, "null": None}
+WORDS = {"true": True, "false": False}
+JSON_WORDS = {**WORDS, "null": None}
 ESCAPE = re.compile(r"[abfnrtv\\\"]|[0-7]{3}|x[0-9a-fA-F]{2}|u[0-9a-fA-F]{4}|U[0-9a-fA-F]{8}")
 ESCAPED = {"a": "\a", "b": "\b", "f": "\f", "n": "\n", "r": "\r", "t": "\t", "v": "\v", "\\": "\\", '"': '"'}
 ANCHOR = re.compile(r"<<(-?)([^\W_]\w*|_\w*)\r?\n")
 UNICODE_LIMIT = 0x10FFFF
+# The keys that lead to a value; None within a list.
+Path = Optional[tuple[str, ...]]
 
 
 class HclError(ValueError):
@@ -64,16 +68,25 @@ def read_document(text: str, *, is_json: bool = False) -> Document:
     parser.skip()
     if parser.peek():
         raise parser.fault(f"unexpected {_name(parser.peek())}")
-    return Document(values, parser.lines, parser.comment_line if is_json else 0, parser.comma_line)
+    return (
+        Document(values, parser.lines, parser.comment_line, parser.comma_line)
+        if is_json
+        else Document(values, parser.lines)
+    )
 
 
 class _Reader:
     """A text, the position in it, and what the parsers of both languages share."""
 
+    # What each language reads in its own way.
+    _object: Callable[..., dict[str, Any]]
+    _string: Callable[..., str]
+    _scalar: Callable[..., Any]
+
     def __init__(self, text: str) -> None:
         self.text = text
         self.at = 0
-        self.depth = 0
+        self.depth = 1
         self.lines: dict[tuple[str, ...], int] = {}
         self.comment_line = 0
         self.comma_line = 0
@@ -120,14 +133,36 @@ class _Reader:
         self.at = matched.end() if matched else self.at
         return matched
 
-    def enter(self) -> None:
-        """Count a level of nesting."""
+    def value(self, path: Path) -> Any:
+        """Read any value; ``path`` has the keys above it."""
+        self.skip()
+        first = self.peek()
+        if first not in {"{", "["}:
+            return self._string() if first == '"' else self._scalar()
+        self.at += 1
         self.depth += 1
         if self.depth > DEPTH_LIMIT:
             raise self.fault(f"more than {DEPTH_LIMIT} levels are nested")
-
-    def leave(self) -> None:
+        value = self._object(path) if first == "{" else [self.value(None) for _ in self.until("]")]
         self.depth -= 1
+        return value
+
+    def until(self, end: str) -> Iterator[None]:
+        """Yield before each of the items that commas separate, up to the character ``end``, which is skipped."""
+        comma_line = 0
+        while not self.take(end):
+            yield
+            comma_line = self.line(self.at) if self.take(",") else 0
+            if not comma_line and self.peek() != end:
+                raise self.fault(f"expected , or {end}, not {_name(self.peek())}")
+        self.comma_line = self.comma_line or comma_line
+
+    def word(self, words: Mapping[str, Any]) -> Any:
+        """Read one of the language's words, such as true."""
+        word = self.match(WORD)
+        if not word or word[0] not in words:
+            raise self.fault(f"expected a value, not {_name(word[0] if word else self.peek())}")
+        return words[word[0]]
 
     def number(self, text: str) -> int | float:
         if len(text) > DIGIT_LIMIT:
@@ -147,12 +182,9 @@ class _Json(_Reader):
             raise self.fault(f"expected {{, not {_name(self.peek())}")
         return self._object(())
 
-    def _object(self, path: tuple[str, ...] | None) -> dict[str, Any]:
+    def _object(self, path: Path) -> dict[str, Any]:
         values = {}
-        self.enter()
-        has_more = not self.take("}")
-        while has_more:
-            self.skip()
+        for _ in self.until("}"):
             line = self.line(self.at)
             if self.peek() != '"':
                 raise self.fault(f"expected a key in quotes, not {_name(self.peek())}")
@@ -162,47 +194,12 @@ class _Json(_Reader):
             place = None if path is None else (*path, key)
             if place is not None:
                 self.lines[place] = line
-            values[key] = self._value(place)
-            has_more = self._has_more("}")
-        self.leave()
+            values[key] = self.value(place)
         return values
 
-    def _list(self) -> list[Any]:
-        values: list[Any] = []
-        self.enter()
-        if not self.take("]"):
-            values.append(self._value(None))
-            while self._has_more("]"):
-                values.append(self._value(None))
-        self.leave()
-        return values
-
-    def _has_more(self, end: str) -> bool:
-        if self.take(","):
-            line = self.line(self.at)
-            if not self.take(end):
-                return True
-            self.comma_line = self.comma_line or line
-            return False
-        if self.take(end):
-            return False
-        raise self.fault(f"expected , or {end}, not {_name(self.peek())}")
-
-    def _value(self, path: tuple[str, ...] | None) -> Any:
-        self.skip()
-        if self.peek() == '"':
-            return self._string()
-        if self.take("{"):
-            return self._object(path)
-        if self.take("["):
-            return self._list()
+    def _scalar(self) -> Any:
         number = self.match(JSON_NUMBER)
-        if number:
-            return self.number(number[0])
-        word = self.match(WORD)
-        if word and word[0] in JSON_WORDS:
-            return JSON_WORDS[word[0]]
-        raise self.fault(f"expected a value, not {_name(word[0] if word else self.peek())}")
+        return self.number(number[0]) if number else self.word(JSON_WORDS)
 
     def _string(self) -> str:
         try:
@@ -214,21 +211,19 @@ class _Json(_Reader):
 
 class _Hcl(_Reader):
     def read(self) -> dict[str, Any]:
-        return self._items((), end="")
+        return self._object((), end="")
 
-    def _items(self, path: tuple[str, ...] | None, *, end: str) -> dict[str, Any]:
+    def _object(self, path: Path, end: str = "}") -> dict[str, Any]:
         """Return the items up to the character ``end``, which is skipped."""
         values: dict[str, Any] = {}
         blocks: set[str] = set()
-        self.enter()
         while not (self.take(end) if end else self.peek() == ""):
             self._item(values, blocks, path)
             # Commas between items are permitted, because a list of objects may be written in this way.
             self.take(",")
-        self.leave()
         return values
 
-    def _item(self, values: dict[str, Any], blocks: set[str], path: tuple[str, ...] | None) -> None:
+    def _item(self, values: dict[str, Any], blocks: set[str], path: Path) -> None:
         self.skip()
         line = self.line(self.at)
         keys = self._keys()
@@ -239,12 +234,10 @@ class _Hcl(_Reader):
         if self.take("="):
             if len(keys) > 1:
                 raise self.fault(f"{' '.join(keys)} = is not allowed; only a block has more than one name")
-            value = self._value(place)
-            is_block = isinstance(value, dict)
-        elif self.take("{"):
-            value, is_block = self._items(place, end="}"), True
-        else:
+        elif self.peek() != "{":
             raise self.fault(f"expected = or {{ after {keys[-1]}, not {_name(self.peek())}")
+        value = self.value(place)
+        is_block = isinstance(value, dict)
         for key in reversed(keys[1:]):
             value = {key: value}
         name = keys[0]
@@ -273,35 +266,13 @@ class _Hcl(_Reader):
             else:
                 raise self.fault(f"expected a key, not {_name(self.peek())}")
 
-    def _value(self, path: tuple[str, ...] | None) -> Any:
-        self.skip()
-        if self.peek() == '"':
-            return self._string()
-        if self.take("{"):
-            return self._items(path, end="}")
-        if self.take("["):
-            return self._list()
+    def _scalar(self) -> Any:
         if self.peek() == "<":
             return self._heredoc()
         number = self.match(NUMBER)
-        if number:
-            if re.fullmatch(r"-?0[0-9]*[89][0-9]*", number[0]):
-                raise self.fault(f"{number[0]} is not an octal number, as its leading zero means", number.start())
-            return self.number(number[0])
-        word = self.match(WORD)
-        if word and word[0] in {"true", "false"}:
-            return word[0] == "true"
-        raise self.fault(f"expected a value, not {_name(word[0] if word else self.peek())}")
-
-    def _list(self) -> list[Any]:
-        values: list[Any] = []
-        self.enter()
-        while not self.take("]"):
-            values.append(self._value(None))
-            if not self.take(",") and self.peek() != "]":
-                raise self.fault(f"expected , or ], not {_name(self.peek())}")
-        self.leave()
-        return values
+        if number and re.fullmatch(r"-?0[0-9]*[89][0-9]*", number[0]):
+            raise self.fault(f"{number[0]} is not an octal number, as its leading zero means", number.start())
+        return self.number(number[0]) if number else self.word(WORDS)
 
     def _string(self) -> str:
         """Return a string in quotes. Within ${ } everything is copied, including quotes and newlines."""
