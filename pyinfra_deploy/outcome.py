@@ -10,7 +10,6 @@ from consul_docker_host.core.report import table
 from pyinfra_deploy.remote import check_report
 from pyinfra_deploy.remote.script import printable
 lazy from host_program.health import codes as host_codes
-lazy from host_program.health import postponed
 
 
 class DeployStoppedError(Exception):
@@ -123,7 +122,7 @@ class HostWarning:
 
 def warnings_of(check: Mapping[str, Any] | None) -> tuple[HostWarning, ...]:
     """Return the warnings of a host's check about applications, data, services, disks, settings and postponed steps."""
-    codes = (postponed.POSTPONED, postponed.DUE, host_codes.UNFIT_SETTING)
+    codes = (host_codes.POSTPONED, host_codes.POSTPONED_DUE, host_codes.UNFIT_SETTING)
     return tuple(
         HostWarning(name=item["name"], text=printable(str(item["text"])), remedy=printable(str(item["remedy"])))
         for item in (check or {}).get("links", ())

@@ -5,7 +5,8 @@ from __future__ import annotations
 import os
 import shlex
 
-from host_program.settings import ELSEWHERE, Host
+from host_program import state
+from host_program.settings import Host
 from host_program.system.files import read_text
 from host_program.system.output import say
 
@@ -22,7 +23,7 @@ def main(host: Host, *, docker: bool = False, compose: bool = False, nomad: bool
         say("dns:", f"  - {address}", "env_file:", f"  - {CONTAINER_FILE}")
     elif nomad:
         say("dns {", f'  servers = ["{address}"]', "}")
-    elif obstacle := read_text(host.path(ELSEWHERE), 1000).strip():
+    elif obstacle := read_text(host.path(state.API_ELSEWHERE), 1000).strip():
         say(f"# CONSUL_HTTP_ADDR is not set: {obstacle}")
     else:
         port = host.built_in.http_port

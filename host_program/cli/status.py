@@ -8,8 +8,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from host_program.applications import selection
-from host_program.consul import api as agent_api
-from host_program.consul import disposable, missing, mixed
+from host_program.consul import api, disposable, missing, mixed
 from host_program.consul.admin import block_list
 from host_program.consul.api import Answer
 from host_program.containers import docker_dns, podman_dns
@@ -34,11 +33,11 @@ Rows = Iterator[tuple[str, str]]
 
 def main(host: Host) -> int:
     """Print the status; return the exit code."""
-    itself = start_thread(lambda: agent_api.ask(host, "agent/self"))
+    itself = start_thread(lambda: api.ask(host, "agent/self"))
     parts = [
         start_thread(lambda: list(node(host, itself.result()))),
         start_thread(lambda: list(cluster_health(host))),
-        start_thread(lambda: list(api(host, itself.result()))),
+        start_thread(lambda: [("api", text)] if (text := block_list.describe(host, itself.result())) else []),
         start_thread(lambda: list(services(host, itself.result()))),
         start_thread(lambda: [("application", each) for each in selection.describe_withheld(host)]),
         start_thread(lambda: list(address(host))),
@@ -61,15 +60,15 @@ def node(host: Host, itself: Answer) -> Rows:
         yield "node", f"{name}, {host.values['ROLE']} in {host.values['DATACENTER']} (from {FILE})"
         lacking = missing.consul(host)
         at = f"http://{built_in.address}:{built_in.http_port}"
-        silent = agent_api.describe_failure(itself) if itself.is_unusable else f"Consul does not answer at {at}"
+        silent = api.describe_failure(itself) if itself.is_unusable else f"Consul does not answer at {at}"
         yield "cluster", lacking.text if lacking else silent
         return
     role = "server" if itself.pick("Config", "Server") else "client"
     name, datacenter, version = (itself.text("Config", key) for key in ("NodeName", "Datacenter", "Version"))
     yield "node", f"{name}, {role} in {datacenter}, advertises {itself.text('Member', 'Addr')}, Consul {version}"
-    leader = agent_api.ask(host, "status/leader").text()
+    leader = api.ask(host, "status/leader").text()
     yield "cluster", f"leader {leader}" if leader else "no leader known"
-    members = agent_api.ask(host, "agent/members").value
+    members = api.ask(host, "agent/members").value
     if not isinstance(members, list):
         yield "members", MISSING
         return
@@ -113,17 +112,11 @@ def cluster_health(host: Host) -> Rows:
                 yield name, finding.text
 
 
-def api(host: Host, itself: Answer) -> Rows:
-    """Yield which endpoints are blocked, if any are."""
-    if text := block_list.describe(host, itself):
-        yield "api", text
-
-
 def services(host: Host, itself: Answer) -> Rows:
     """Yield the services that are registered here."""
     if not itself.is_ok:
         return
-    registered = agent_api.ask(host, "agent/services").value
+    registered = api.ask(host, "agent/services").value
     if not isinstance(registered, dict):
         yield "services", MISSING
         return

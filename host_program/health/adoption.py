@@ -13,7 +13,7 @@ from host_program.consul.rendering import layers, upstream_fallback
 from host_program.health.probes import names
 from host_program.health.probes.network import find_conflict
 from host_program.health.survey import ENGINES, FIREWALLS, Survey
-from host_program.settings import APPLY, OTHER_AGENT, OTHER_REGISTRAR, SET
+from host_program.settings import APPLY, SET
 from host_program.system.process import have
 from host_program.system.systemd import DNSMASQ, DOCKER, REGISTRATOR, SNAP_DOCKER, Unit
 
@@ -131,7 +131,7 @@ def _found_network(survey: Survey) -> Iterator[Item]:
 def _is_changeable(survey: Survey) -> bool:
     """Return whether Consul's command line can get our directories."""
     command = survey.effective.theirs.command
-    is_ours = not survey.consul_unit.is_masked and not OTHER_AGENT.exists(survey.host) and not survey.foreign
+    is_ours = not survey.consul_unit.is_masked and not state.OTHER_AGENT.exists(survey.host) and not survey.foreign
     return command is not None and not command.limit and is_ours
 
 
@@ -217,8 +217,8 @@ def _unchanged_consul(survey: Survey) -> Iterator[Item]:
         yield Item("consul", f"is not changed: {command.place} {command.limit}", endpoints.invitation(survey.host))
     if private_api.is_kept(survey.host, theirs) and not survey.foreign:
         yield Item("consul", f"keeps its API private: {private_api.explain(survey.host, theirs)}")
-    if OTHER_AGENT.exists(survey.host) and not survey.foreign:
-        text = f"another unit runs Consul, so {unit.name} is not started beside it ({OTHER_AGENT})"
+    if state.OTHER_AGENT.exists(survey.host) and not survey.foreign:
+        text = f"another unit runs Consul, so {unit.name} is not started beside it ({state.OTHER_AGENT})"
         yield Item("consul", text, f"to use {unit.name} instead, remove that file, then: {APPLY}")
     for process in survey.foreign:
         text = f"the agent in {process.shown} is not changed: another unit than {unit.name} runs it"
@@ -260,5 +260,5 @@ def _unchanged_others(survey: Survey) -> Iterator[Item]:
 
 def _registrator_remedy(other: str) -> str:
     if other == "nomad":
-        return f"to register the others as well, remove {OTHER_REGISTRAR}, then: systemctl start {REGISTRATOR}"
+        return f"to register the others as well, remove {state.OTHER_REGISTRAR}, then: systemctl start {REGISTRATOR}"
     return f"to use ours, end that one, then: {APPLY}"

@@ -15,5 +15,7 @@ APPLICATION_WITHHELD = "application-withheld"
 PROXY_GETS_NAMES = "proxy-gets-names"
 MISSED_ROTATION = "missed-rotation"
 UNFIT_SETTING = "unfit-setting"
+# A firewall has made the host postpone a step: it still waits for the administrator, or `apply` can finish it by now.
+POSTPONED, POSTPONED_DUE = "postponed", "postponed-due"
 # The lines of a failed wait have no codes, so there the deploy looks for these words.
 MISSED_ROTATION_TEXT = "this host has missed a rotation of the cluster's secrets"

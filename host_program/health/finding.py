@@ -9,6 +9,8 @@ OK, WARN, BROKEN = "ok", "warn", "broken"
 STARTING, STOPPING = "starting", "stopping"
 # From the worst to the best.
 STATES = (BROKEN, STOPPING, STARTING, WARN, OK)
+# Those of monitoring plugins.
+EXIT_CODES = {OK: 0, WARN: 1, STARTING: 1, STOPPING: 1, BROKEN: 2}
 TIMED_OUT = "timed out"
 
 

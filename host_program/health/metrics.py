@@ -2,11 +2,18 @@
 
 from __future__ import annotations
 
-from host_program.health.checks import backup
+import time
+
+from host_program.containers.registrar import metrics as registrar_metrics
+from host_program.health.checks import Line, backup, worst
 from host_program.health.facts import Facts
+from host_program.health.finding import BROKEN, EXIT_CODES, OK
+from host_program.system import shared_directory
 
 # The end of each gauge's name, and what it is.
 MEANINGS = {
+    "link": "1: the item of the check works, 0: it is broken, 0.5: any state between.",
+    "state": "The exit code of the check: 0: ok, 2: an item is broken, 1: in between.",
     "check_timestamp_seconds": "When the check ran.",
     "has_leader": "1: this agent knows a leader, 0: it does not.",
     "raft_peers": "Servers in the Raft configuration.",
@@ -19,11 +26,22 @@ MEANINGS = {
 }
 
 
-def render(facts: Facts, now: int) -> str:
+def write(path: str, facts: Facts, lines: tuple[Line, ...]) -> None:
+    """Replace the file for node_exporter's textfile collector; it also gets the registrar's metrics."""
+    text = render(facts, lines, int(time.time())) + registrar_metrics.read(facts.host)
+    shared_directory.replace(path, text.encode("ascii", "replace"))
+
+
+def render(facts: Facts, lines: tuple[Line, ...], now: int) -> str:
     """Return the gauges; one whose value is unknown, or does not apply to this host, is left out."""
     servers, found, is_known = facts.servers, facts.node.maintenance, facts.consul.agent.itself.is_ok
     ours = sum(each.is_ours for each in found)
-    samples: tuple[dict[str, int | None], ...] = (
+    states = {
+        name: worst(line for line in lines if line.item == name) for name in sorted({line.item for line in lines})
+    }
+    samples: tuple[dict[str, float | None], ...] = (
+        {f'{{link="{name}"}}': {OK: 1, BROKEN: 0}.get(state, 0.5) for name, state in states.items()},
+        {"": EXIT_CODES[worst(lines)]},
         {"": now},
         {"": int(bool(facts.consul.agent.leader))},
         {"": servers.peers or None},
@@ -37,6 +55,6 @@ def render(facts: Facts, now: int) -> str:
     text = []
     for (name, meaning), by_labels in zip(MEANINGS.items(), samples):
         full = f"consul_docker_host_{name}"
-        if lines := [f"{full}{labels} {value}" for labels, value in by_labels.items() if value is not None]:
-            text += [f"# HELP {full} {meaning}", f"# TYPE {full} gauge", *lines]
+        if values := [f"{full}{labels} {value}" for labels, value in by_labels.items() if value is not None]:
+            text += [f"# HELP {full} {meaning}", f"# TYPE {full} gauge", *values]
     return "\n".join([*text, ""])

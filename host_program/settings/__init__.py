@@ -17,8 +17,7 @@ from host_program.settings import membership, protections
 from host_program.settings.membership import Member
 from host_program.settings.parser import Line, decode, parse_line, split_lines
 from host_program.settings.values import PORT_LIMIT as PORT_LIMIT
-from host_program.settings.values import Key as Key
-from host_program.settings.values import character_fault, normalise, shown
+from host_program.settings.values import Key, character_fault, normalise, shown
 from host_program.settings.values import is_address as is_address
 from host_program.settings.values import is_ipv4 as is_ipv4
 from host_program.settings.values import is_ipv6 as is_ipv6
@@ -27,10 +26,6 @@ from host_program.system.files import open_regular, read_text
 from host_program.system.output import Failure
 
 LIBRARY = scripts.LIBRARY
-RUN, STATE = state.RUN, state.STATE
-ON_LOOPBACK, OTHER_LINK, ELSEWHERE = state.ON_LOOPBACK, state.OTHER_LINK, state.API_ELSEWHERE
-OTHER_AGENT, OTHER_REGISTRAR = state.OTHER_AGENT, state.OTHER_REGISTRAR
-LOOPBACK_SERVER = state.LOOPBACK_SERVER
 FILE = "/etc/default/consul-docker-host"
 APPLY = "consul-docker-host apply"
 SET, UNSET = "consul-docker-host set", "consul-docker-host unset"
@@ -140,7 +135,7 @@ class Host(NamedTuple):
     def normalise(self, key: str, value: str) -> str:
         """Return a key's value as programs use it; raise ValueError with the reason if it is invalid on this host."""
         rule, dnsmasq = self.built_in.keys[key], [self.built_in.address]
-        if rule.kind == "servers" and not LOOPBACK_SERVER.exists(self):
+        if rule.kind == "servers" and not state.LOOPBACK_SERVER.exists(self):
             dnsmasq += ["127.0.0.1", "::1"]
         return normalise(rule, value, dnsmasq)
 
@@ -148,9 +143,9 @@ class Host(NamedTuple):
 def load_host(root: str) -> Host:
     """Read the built-in values and the host's own; an incomplete installation raises Failure with 3."""
     built_in = read_built_in(root)
-    if os.path.exists(f"{root}{OTHER_LINK}"):
-        built_in = built_in._replace(interface=read_text(f"{root}{OTHER_LINK}").strip() or built_in.interface)
-    if os.path.exists(f"{root}{ON_LOOPBACK}"):
+    if os.path.exists(f"{root}{state.OTHER_LINK}"):
+        built_in = built_in._replace(interface=read_text(f"{root}{state.OTHER_LINK}").strip() or built_in.interface)
+    if os.path.exists(f"{root}{state.ON_LOOPBACK}"):
         built_in = built_in._replace(interface="lo")
     host = Host(root, built_in, {name: key.value for name, key in built_in.keys.items()}, (), {})
     host = _with_default_access(host)

@@ -12,7 +12,7 @@ from pyinfra_deploy.inventory.additions import COMPOSE, CONSUL, DOCKER, SET_UP, 
 from pyinfra_deploy.remote.comparison import known
 from pyinfra_deploy.steps import names as step_names
 from pyinfra_deploy.steps.program_facts import FoundPrograms, consul_source, installs_missing
-lazy from host_program.health import postponed
+lazy from host_program.health import codes
 
 _DNS = "Set the DNS of the new Docker"
 _RESUME = "Finish what a firewall had postponed"
@@ -38,7 +38,7 @@ def install(data: Mapping[str, Any], family: str, needs: Needs) -> list[Operatio
 def finish_docker(data: Mapping[str, Any], needs: Needs) -> None:
     """Add the steps for a Docker that we have installed, and for what the host has postponed; they need our package."""
     lines = (known(Check) or {}).get("links", ())
-    due = {line["name"] for line in lines if line.get("code") == postponed.DUE}
+    due = {line["name"] for line in lines if line.get("code") == codes.POSTPONED_DUE}
     if due:
         _run(script="apply.sh", arguments=(APPLIED,), name=_RESUME)
     is_new = installs_missing(data) and (DOCKER in needs.programs or "new-docker" in known(FoundPrograms))

@@ -9,7 +9,6 @@ from unittest.mock import patch
 import pytest
 
 from consul_docker_host.core.workspace import ROOT
-from host_program.cli.check import as_prometheus
 from host_program.consul.api import Answer
 from host_program.health import metrics
 from host_program.health.checks import Line
@@ -65,7 +64,7 @@ def healthy():
         certificates=[Certificate("CERT_FILE", "", Validity(0, 365 * DAY))],
     )
     with patch.object(metrics.backup, "find_newest", return_value=1):
-        return as_prometheus((Line("certificates", ok("")), Line("dns", ok("")))) + metrics.render(facts, 0)
+        return metrics.render(facts, (Line("certificates", ok("")), Line("dns", ok(""))), 0)
 
 
 def test_metrics_and_rules_are_valid(promtool):

@@ -9,7 +9,6 @@ import ast
 import importlib
 import inspect
 import json
-import re
 import tomllib
 from collections.abc import Iterator
 from typing import Any
@@ -17,8 +16,9 @@ from typing import Any
 import tasks
 from consul_docker_host.core.workspace import ROOT
 from consul_docker_host.settings.model import Settings
-from host_program.cli import check, commands
+from host_program.cli import commands
 from host_program.containers.registrar import metrics
+from host_program.health.metrics import MEANINGS as GAUGES
 from pyinfra_deploy import outcome
 from pyinfra_deploy.inventory.data import DEFAULTS
 
@@ -94,7 +94,7 @@ def surface() -> dict[str, Section]:
         "host-commands": {name: [word.name for word in each] for name, each in words.items()},
         "json": json_fields(),
         "metrics": {
-            "check": re.findall(r"# TYPE (\S+)", check.as_prometheus(())),
+            "check": [f"consul_docker_host_{name}" for name in GAUGES],
             "registrar": [name for name, *_ in metrics.MEANINGS],
         },
         "systemd": {"units": [path.name.removesuffix(".j2") for path in units]},

@@ -5,13 +5,14 @@ from __future__ import annotations
 import os
 from collections.abc import Iterator
 
+from host_program import state
 from host_program.consul import access, discovery, private_api
 from host_program.consul.api import FAILING, UNREADABLE, Answer, ask, with_reason
 from host_program.consul.config import endpoints
 from host_program.health.checks import consul
 from host_program.health.facts import Facts
 from host_program.health.finding import OK, Finding, broken, needs_root, ok, timed_out, warn
-from host_program.settings import FILE, OTHER_REGISTRAR, SET, UNSET, WRONG, Host
+from host_program.settings import FILE, SET, UNSET, WRONG, Host
 from host_program.system import systemd
 from host_program.system.output import PROGRAM
 
@@ -158,7 +159,7 @@ def _for_image(facts: Facts, finding: Finding) -> Finding:
     """Return the finding about an API at another endpoint, which is a warning if Registrator's image needs it."""
     host = facts.host
     is_used = host.built_in.registrator and facts.docker.is_answering and not facts.unit(systemd.REGISTRATOR).is_masked
-    is_image = host.values["REGISTRATOR_ENGINE"] == "image" and not OTHER_REGISTRAR.exists(host)
+    is_image = host.values["REGISTRATOR_ENGINE"] == "image" and not state.OTHER_REGISTRAR.exists(host)
     if finding.state != OK or not (is_used and is_image):
         return finding
     return warn(

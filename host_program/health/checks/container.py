@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 from host_program import state
 from host_program.dns import resolv_conf
 from host_program.firewall.trace.result import Blocked
-from host_program.health import postponed
+from host_program.health.checks import reasons
 from host_program.health.checks.guard import allow
 from host_program.health.facts import Facts
 from host_program.health.finding import Finding, broken, needs_root, ok, warn
@@ -166,8 +166,8 @@ def _cut_off(facts: Facts, asked: Asked) -> Finding:
     if blocked.is_blocked:
         return broken(f"{text}: {blocked.reason}", f"{blocked.remedy}{again}")
     if again:
-        refused = broken(f"{text}: the guard refuses its DNS queries, because a firewall dropped them", APPLY)
-        return postponed.mark(refused, facts.firewall)
+        reason = "the guard refuses its DNS queries, because a firewall dropped them"
+        return broken(f"{text}: {reason}", APPLY, reasons.postponed_code(facts))
     if guard and (guard.refused or guard.unknown):
         return broken(f"{text}: the guard blocks its bridge", allow(facts.host, guard.refused + guard.unknown))
     return broken(

@@ -6,7 +6,7 @@ import re
 from collections.abc import Iterator
 
 from host_program import state
-from host_program.health import postponed
+from host_program.health import codes
 from host_program.health.checks import reasons
 from host_program.health.facts import Facts
 from host_program.health.finding import Finding, broken, needs_root, ok, warn
@@ -100,13 +100,13 @@ def _without_dns(facts: Facts) -> Finding | None:
     text, invocation = "Docker's DNS is postponed, so containers may lack Consul's names", marker.read(facts.host)
     restart = f"systemctl restart {_name(facts.docker_unit)}"
     if facts.docker.is_leading and invocation and invocation == facts.docker_unit.invocation:
-        code = postponed.POSTPONED if facts.docker.containers else postponed.DUE
+        code = codes.POSTPONED if facts.docker.containers else codes.POSTPONED_DUE
         return warn(f"{text}: Docker has not been restarted since its file was changed", restart, code)
     if facts.docker.is_leading or invocation:
         return None
     reason = blocked.reason or "a firewall dropped their queries when Docker was installed"
     remedy = f"{blocked.remedy}, then: " if blocked.is_blocked else ""
-    return postponed.mark(warn(f"{text}: {reason}", f"{remedy}{APPLY} && {restart}"), facts.firewall)
+    return warn(f"{text}: {reason}", f"{remedy}{APPLY} && {restart}", reasons.postponed_code(facts))
 
 
 def _known(facts: Facts) -> Finding:

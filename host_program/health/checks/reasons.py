@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from host_program.health import codes
 from host_program.health.facts import Facts
 from host_program.health.finding import Finding, broken, starting, stopping
 from host_program.health.probes.ports import Holder
@@ -94,6 +95,12 @@ def with_complaint(text: str, facts: Facts, name: str) -> str:
     """Return a text with the last complaint of a unit, if it has one."""
     complaint = facts.complaints.get(name)
     return f"{text}: {complaint}" if complaint else text
+
+
+def postponed_code(facts: Facts) -> str:
+    """Return the code of a finding about a step that a firewall has made the host postpone."""
+    is_blocked = facts.firewall.host.is_blocked or facts.firewall.containers.is_blocked
+    return codes.POSTPONED if is_blocked else codes.POSTPONED_DUE
 
 
 def dns_error(reply: Reply) -> str:

@@ -5,16 +5,19 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
+from host_program import state
 from host_program.consul.api import Answer
 from host_program.health.checks import reasons
 from host_program.health.facts import Facts
 from host_program.health.finding import Finding, broken, ok, starting, warn
+from host_program.health.probes.docker import SECONDS
 from host_program.health.probes.node import SYNC_SECONDS
 from host_program.health.probes.published import Published
-from host_program.settings import APPLY, OTHER_REGISTRAR, SET
+from host_program.settings import APPLY, SET
 from host_program.system import systemd
-from host_program.system.docker import REGISTRATOR_CONTAINER
+from host_program.system.docker import REGISTRATOR_CONTAINER, has_image
 from host_program.system.output import shorten
+from host_program.system.process_table import has_podman_containers
 
 # Registrator's IDs have the form HOST:NAME:PORT.
 ITS_ID = re.compile(r"^[^:]+:[^:]+:[0-9]+")
@@ -44,7 +47,7 @@ def _registrar(facts: Facts) -> Iterator[Finding]:
     lacks_container = not is_native and all(each.name != REGISTRATOR_CONTAINER for each in containers)
     lost = sorted({shorten(each.text("Service")) for each in facts.consul.agent.services if _is_lost(each)})
     local = [each.name for each in containers if LOCAL_PORT.search(each.ports) and not OPEN_PORT.search(each.ports)]
-    if OTHER_REGISTRAR.exists(facts.host):
+    if state.OTHER_REGISTRAR.exists(facts.host):
         yield _left(facts)
     elif is_native and not is_active:
         yield _stopped(facts)
@@ -143,7 +146,7 @@ def _equal(facts: Facts, published: Published) -> Finding:
         parts.append(f"{published.unverified} seen only at the agent, because the catalog cannot be read")
     if published.left_out:
         parts.append(f"{published.left_out} ports or settings left out: consul-docker-host services")
-    if facts.docker.is_beside_podman:
+    if facts.docker.is_answering and not facts.docker.engine.is_podman and has_podman_containers(facts.host):
         parts.append("those of Podman are not registered beside Docker's")
     return ok("; ".join(parts))
 
@@ -164,7 +167,7 @@ def _is_lost(service: Answer) -> bool:
 
 def _missing(facts: Facts) -> Finding:
     unit, image = facts.unit(systemd.REGISTRATOR), facts.host.values["REGISTRATOR_IMAGE"]
-    if unit.is_masked or unit.is_stopped or facts.docker.has_registrator_image:
+    if unit.is_masked or unit.is_stopped or has_image(image, seconds=SECONDS) is not False:
         return _stopped(facts)
     return broken(
         f"its image is not on this host: {image}, which REGISTRATOR_IMAGE= names",

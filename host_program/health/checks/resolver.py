@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from host_program.dns.mode import Mode, Owner
-from host_program.health import postponed
+from host_program.health.checks import reasons
 from host_program.health.facts import Facts
 from host_program.health.finding import Finding, ok, warn
 from host_program.health.probes import names
@@ -30,8 +30,8 @@ def check(facts: Facts) -> Iterator[Finding]:
         yield ok(way)
     else:
         reason, remedy = _why_not_found(facts)
-        finding = warn(f"{facts.consul_name} is not found: {reason}", remedy)
-        yield postponed.mark(finding, facts.firewall) if facts.resolver.decision.cause == "firewall" else finding
+        code = reasons.postponed_code(facts) if facts.resolver.decision.cause == "firewall" else ""
+        yield warn(f"{facts.consul_name} is not found: {reason}", remedy, code)
 
 
 def _why_not_found(facts: Facts) -> tuple[str, str]:

@@ -112,9 +112,9 @@ class Docker(NamedTuple):
     ``invalid`` is the mistake in its file; ``is_leading`` whether that file makes every container use our address.
     ``may_ask`` is false if its unit does not run, because asking its socket would start it against its administrator's
     will. ``asked`` is None if no container was asked; ``has_stopped`` whether Docker answered the first question but
-    not a later one; ``is_beside_podman`` whether Podman runs containers as well; ``lacks_rules`` whether its
-    firewall rules were flushed. ``ended`` are the containers that ended or restarted while they were asked.
-    ``bridged`` are the oldest containers with a route to our address, and ``described`` their descriptions.
+    not a later one; ``lacks_rules`` whether its firewall rules were flushed. ``ended`` are the containers that ended or
+    restarted while they were asked. ``bridged`` are the oldest containers with a route to our address, and
+    ``described`` their descriptions.
     """
 
     invalid: str
@@ -123,13 +123,11 @@ class Docker(NamedTuple):
     may_ask: bool
     answer: Done | None = None
     containers: tuple[Container, ...] = ()
-    has_registrator_image: bool = True
     other_registrars: tuple[Process, ...] = ()
     askable: tuple[str, ...] = ()
     asked: tuple[Asked, ...] | None = None
     has_stopped: bool = False
     engine: Engine = Engine()
-    is_beside_podman: bool = False
     lacks_rules: bool = False
     ended: tuple[str, ...] = ()
     bridged: tuple[str, ...] = ()
@@ -172,16 +170,12 @@ def probe_docker(host: Host, unit: Unit) -> Docker:
     may_see_rules = not engine.engine.is_podman and (bool(host.root) or os.geteuid() == 0)
     flushed = start_thread(lambda: may_see_rules and are_flushed(host, described.result().firewall))
     containers = tuple(_parse(line) for line in answer.out.splitlines() if line.strip())
-    is_registrator = any(container.name == docker.REGISTRATOR_CONTAINER for container in containers)
-    image = host.values["REGISTRATOR_IMAGE"]
     bridges = networks.result()
     return engine._replace(
         containers=containers,
         other_registrars=tuple(process_table.other_registrars(host)) if host.built_in.registrator else (),
-        has_registrator_image=is_registrator or docker.has_image(image, seconds=SECONDS) is not False,
         askable=_choose(containers, bridges or set()),
         bridged=tuple(each.name for each in containers if set(each.networks) & (bridges or set()))[-DESCRIBED_LIMIT:],
-        is_beside_podman=not engine.engine.is_podman and process_table.has_podman_containers(host),
         has_stopped=bridges is None,
         lacks_rules=flushed.result(),
     )

@@ -6,13 +6,14 @@ import os
 import time
 from typing import NamedTuple
 
+from host_program import state
 from host_program.consul import advertise
 from host_program.consul.private_network import INNER
 from host_program.firewall import nft, plan
 from host_program.firewall.port_facts import PortFacts
 from host_program.health.finding import Finding, warn
 from host_program.health.probes import unapplied
-from host_program.settings import LIBRARY, OTHER_LINK, Host, read_built_in
+from host_program.settings import LIBRARY, Host, read_built_in
 from host_program.system.process import have, run
 
 # The watch follows a new bridge or port within these pauses, also while it backs off.
@@ -63,7 +64,7 @@ def probe_network(host: Host) -> Network:
     # With a network behind it, it is the gateway of containers, who reach this host there as well.
     lines = [line.split() for line in addresses.splitlines() if f" {host.built_in.address}/32 " in line]
     holders = tuple(line[1] for line in lines)
-    if os.path.exists(host.path(OTHER_LINK)):
+    if os.path.exists(host.path(state.OTHER_LINK)):
         # The administrator's own interface may have the address as well: see the script "link".
         theirs = read_built_in(host.root).interface
         holders = tuple(name for name in holders if name != theirs)

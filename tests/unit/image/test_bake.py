@@ -16,7 +16,7 @@ from consul_docker_host.image import open_place
 from consul_docker_host.image.bake import BAKE, fill_root
 from consul_docker_host.image.disk import prepare_upgrades
 from consul_docker_host.image.root import ISOLATED, Root, clamp_times
-from host_program.settings import STATE
+from host_program.state import STATE
 from tests.unit.image.test_disk import REQUEST
 
 EPOCH = 1_700_000_000
