@@ -94,11 +94,11 @@ def test_a_program_cannot_lend_its_name_to_another_process() -> None:
     """A program chooses its name, of 15 bytes at most; a remedy names its process."""
     for forged in ('x",pid=1,fd=3)', '"),("b",pid=1', 'systemd",pid=1', "x)),((", '",pid=1,fd=3)'):
         line = f'tcp LISTEN 0 5 {ADDRESS}:8500 0.0.0.0:* users:(("{forged}",pid=77,fd=4))'
-        found = sockets._holder(line)
+        found = sockets._parse_holder(line, "")
         assert found is not None, forged
         assert [number for _, number in found.processes] == [77], forged
     both = f'tcp LISTEN 0 5 {ADDRESS}:53 0.0.0.0:* users:(("dnsmasq",pid=8,fd=5),("systemd",pid=1,fd=9))'
-    assert sockets._holder(f"{both} cgroup:/a.slice/b.service")[1:] == (
+    assert sockets._parse_holder(f"{both} cgroup:/a.slice/b.service", "")[1:] == (
         ADDRESS,
         "",
         53,
@@ -106,7 +106,7 @@ def test_a_program_cannot_lend_its_name_to_another_process() -> None:
         "/a.slice/b.service",
     )
     forged = f'tcp LISTEN 0 5 {ADDRESS}:53 0.0.0.0:* users:((" cgroup:/a.scope",pid=8,fd=5)) cgroup:/b.service'
-    assert sockets._holder(forged).unit == "b.service"
+    assert sockets._parse_holder(forged, "").unit == "b.service"
 
 
 @pytest.mark.parametrize(
