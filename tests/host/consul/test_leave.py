@@ -70,7 +70,7 @@ class Cluster:
                 arguments = [f"-config-file={file}"]
             else:
                 self.host.write("etc/consul.d/site.json", json.dumps(config | own))
-                self.host.configure(lines)
+                self.host.configure(f"OPEN_GOSSIP=yes\n{lines}")
                 self.host.run([*self.enter, str(root / SCRIPTS / "render"), "consul", "--render"])
                 arguments = [
                     f"-config-dir={each}" for each in (run / "base.d", root / "etc/consul.d", run / "consul.d")
