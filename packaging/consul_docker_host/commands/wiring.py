@@ -23,7 +23,7 @@ Command = Callable[..., None]
 MISTAKABLE = {"-c": "channel", "-d": "dry", "-r": "region"}
 STARTS_HOSTS = "it runs Linux's Consul, and hosts in containers"
 # Why a task needs Linux. A name with a dot at its end stands for all tasks of that group.
-REASONS = {
+NEEDS_LINUX = {
     "bench.": "it measures with Linux's tools",
     "image": "it fills the image in namespaces",
     "repo": "it replaces the repository with a system call of Linux",
@@ -109,7 +109,7 @@ def _reported() -> Iterator[None]:
 def refuse_other_system(task: str) -> None:
     """Raise BuildError if the task needs Linux, and this machine has another system."""
     group = task.partition(".")[0]
-    reason = REASONS.get(task) or REASONS.get(f"{group}.")
+    reason = NEEDS_LINUX.get(task) or NEEDS_LINUX.get(f"{group}.")
     system = sys.platform.replace("darwin", "macOS")
     if reason and system != "linux":
         raise BuildError(

@@ -1,4 +1,4 @@
-"""Find programs that are not on every PATH: fpm in the user's cache, and the programs of Python packages.
+"""Find programs that are not on every PATH: fpm in the user's cache, those of Python packages, and what apt offers.
 
 This module has no heavy imports, because a build that is up to date uses it as well.
 """

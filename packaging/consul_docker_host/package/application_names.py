@@ -15,8 +15,7 @@ from consul_docker_host.core.errors import BuildError
 from consul_docker_host.package.application_secrets import place_of_variable
 from consul_docker_host.package.secrets import decoded
 from consul_docker_host.settings.model import Application, Settings
-from consul_docker_host.settings.sources import Source
-from consul_docker_host.settings.syntax import find_lines
+from consul_docker_host.settings.sources import Source, default_of
 lazy from host_program.applications import env_file
 lazy from host_program.containers.registrar import contract
 
@@ -38,11 +37,13 @@ def name_warnings(
     ``variables`` are test.variables, and ``own`` is the name in the application's variables.
     """
     top, (line, in_file) = project.top.get("name"), name_in_env_file(directory)
+    setting = ("test", "variables", VARIABLE)
+    of_tests = [each.place(*setting) for each in sources if default_of(each.tables, setting) is not None]
     places = (
         (top.place, "name:", top.text),
         (f"{project.shown}/{ENV}:{line}", VARIABLE, in_file),
         (place_of_variable(sources, name, VARIABLE), f"variables.{VARIABLE}", own),
-        (_place_in_settings(sources), f"test.variables.{VARIABLE}", variables.get(VARIABLE, "")),
+        (of_tests[-1] if of_tests else "the settings", f"test.variables.{VARIABLE}", variables.get(VARIABLE, "")),
         ("the build's environment", VARIABLE, os.environ.get(VARIABLE, "")),
     )
     for place, key, written in places:
@@ -57,14 +58,6 @@ def name_warnings(
             f"  a project that runs as {other!r} is not taken over, and its volumes are not used\n"
             f"  to take it over, write {wanted} in [[applications]]; otherwise remove {key} or set it to {name}"
         )
-
-
-def _place_in_settings(sources: Sequence[Source]) -> str:
-    for source in reversed(sources):
-        if VARIABLE in source.tables.get("test", {}).get("variables", {}):
-            line = find_lines(source.text).get(("test", "variables", VARIABLE))
-            return f"{source.name}:{line}" if line else source.name
-    return "the settings"
 
 
 class _Name(NamedTuple):

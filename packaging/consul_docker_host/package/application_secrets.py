@@ -26,7 +26,6 @@ from consul_docker_host.package.secrets import (
     is_secret,
     secrets_of_env_file,
 )
-from consul_docker_host.settings import syntax
 from consul_docker_host.settings.model import Application
 from consul_docker_host.settings.sources import Source, default_of
 lazy from host_program.applications import data_files, env_file
@@ -259,6 +258,5 @@ def place_of_variable(sources: Sequence[Source], application: str, variable: str
             continue
         for index, entry in enumerate(entries):
             if entry.get("name") == application and variable in entry.get("variables", {}):
-                line = syntax.find_lines(source.text).get(("applications", index, "variables", variable))
-                return f"{source.name}:{line}" if line else source.name
+                return source.place("applications", index, "variables", variable)
     return "the settings"

@@ -2,7 +2,7 @@
 
 import os
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, fields
 from pathlib import Path, PurePath
 
 from consul_docker_host.core.content import Content, measure
@@ -29,23 +29,30 @@ APPLICATIONS = f"usr/share/{PROJECT}/applications/"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Entry:
-    """One file of the tree, owned by root: ``path`` below the root, ``mode`` as bits, ``size`` in bytes.
+class File:
+    """A file of a package, owned by root: ``path`` below the root, ``mode`` as bits, and the formats that ship it.
 
     ``origin`` is the file of the user's overlay or application that it was made from; empty for one of ours.
-    ``link`` is the text of a symlink, whose mode, size, digest and file in the tree are those of its target.
+    ``link`` is the text of a symlink, whose mode, content and file in the tree are those of its target.
+    A file that ``replaces`` the host's is not a conffile, wherever it is.
     """
 
     path: str
-    mode: int
-    is_conffile: bool
-    formats: tuple[Format, ...]
-    size: int
-    sha256: str
+    mode: int = 0o644
+    formats: tuple[Format, ...] = FORMATS
     origin: str = ""
     link: str = ""
     replaces: bool = False
     is_service: bool = False
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Entry(File):
+    """A file that has been written into the tree, with its ``size`` in bytes."""
+
+    is_conffile: bool
+    size: int
+    sha256: str
 
     def path_in(self, package_format: Format) -> str:
         """Return the path at which a format's archive has it."""
@@ -72,22 +79,11 @@ class Entry:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Rendered:
-    """One file ready to be written: its path on the host, its content, mode bits and the formats that ship it.
+class Rendered(File):
+    """A file that is ready to be written; ``note`` names the symlink of which it is a copy."""
 
-    A file that ``replaces`` the host's is not a conffile, wherever it is. A symlink has its text in ``link``, and its
-    target's content and mode. ``note`` names the symlink of which the file is a copy.
-    """
-
-    path: str
     content: Content
-    mode: int = 0o644
-    formats: tuple[Format, ...] = FORMATS
-    origin: str = ""
-    replaces: bool = False
-    link: str = ""
     note: str = ""
-    is_service: bool = False
 
     @property
     def yields_to_host(self) -> bool:
@@ -97,18 +93,8 @@ class Rendered:
     def as_entry(self) -> Entry:
         """Return the file's entry in the plan."""
         size, sha256 = measure(self.content)
-        return Entry(
-            path=self.path,
-            mode=self.mode,
-            is_conffile=self.yields_to_host and not self.link,
-            formats=self.formats,
-            size=size,
-            sha256=sha256,
-            origin=self.origin,
-            link=self.link,
-            replaces=self.replaces,
-            is_service=self.is_service,
-        )
+        shared = {each.name: getattr(self, each.name) for each in fields(File)}
+        return Entry(**shared, is_conffile=self.yields_to_host and not self.link, size=size, sha256=sha256)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -27,11 +27,11 @@ PRIVATE_KEY = re.compile(
 )
 JOIN_TOKEN = re.compile(rb"CDH[0-9]+-(client|server)-[A-Za-z0-9_-]{40}")
 # `cdh init` keeps these out of git, and a build refuses them.
-DIRECTORIES = ("secrets/", "gossip-keys/")
+SECRET_DIRECTORIES = ("secrets/", "gossip-keys/")
 # A pattern that begins with a slash holds only at the top. Below it, files of such names belong into the package:
 # an application's settings, or a public key.
-FILES = (".env", "/*.env", "/*.key", "*.token", "*.dump", "*.dump.new", "*.tfstate", "*.tfstate.*")
-PATTERNS = (*DIRECTORIES, *FILES)
+SECRET_FILES = (".env", "/*.env", "/*.key", "*.token", "*.dump", "*.dump.new", "*.tfstate", "*.tfstate.*")
+SECRET_PATTERNS = (*SECRET_DIRECTORIES, *SECRET_FILES)
 EXAMPLES = frozenset({"example", "sample", "template", "dist"})
 SECRET_NAME = re.compile(
     r"[\w.-]*(PASSWORD|PASSWD|PASSPHRASE|SECRET|TOKEN|SECRET_KEY_BASE|\w_(PASS|PWD)"
@@ -44,7 +44,7 @@ NO_SECRET = re.compile(
 )
 PASSWORD_IN_URL = re.compile(r"://[^\s:/@]*:[^\s$/@]+@")
 # A line by itself, which also finds a variable behind one with an open quote.
-LINE = re.compile(
+VARIABLE_LINE = re.compile(
     r"""[ \t]*(?:export +)?(?P<name>\w+) *[=:] *(?P<quote>["']?)(?P<value>.*?)(?:(?P=quote) *(?: #.*)?)"""
 )
 
@@ -109,7 +109,7 @@ def secret_pattern(name: str) -> str:
     """Return the pattern that makes a file of the project a secret; empty if there is none."""
     parts = name.split("/")
     depths = range(1, len(parts) + 1)
-    found = (deciding_rule(PATTERNS, parts[:depth], is_directory=depth < len(parts)) for depth in depths)
+    found = (deciding_rule(SECRET_PATTERNS, parts[:depth], is_directory=depth < len(parts)) for depth in depths)
     return next(filter(None, found), "")
 
 
@@ -126,13 +126,13 @@ def find_private_files(project: Path, directory: Path, found: Iterable[Found]) -
     signs = [is_private(each.stat().st_mode) for each in (settings if settings.exists() else project, directory)]
     if not any(signs):
         return {file.name for file in private}
-    tracked = _listed(directory, "--cached", "--recurse-submodules")
+    tracked = _list_with_git(directory, "--cached", "--recurse-submodules")
     untracked = [file for file in private if file.source not in tracked]
     if not all(signs):
         return {file.name for file in untracked}
     # A repository that ignores the whole project, such as one of a home directory, says nothing about its files.
     is_outside = bool(ask_git(project, "check-ignore", "."))
-    ignored = set() if is_outside else _listed(directory, "--others", "--ignored", "--exclude-standard")
+    ignored = set() if is_outside else _list_with_git(directory, "--others", "--ignored", "--exclude-standard")
     return {
         file.name
         for file in untracked
@@ -140,7 +140,7 @@ def find_private_files(project: Path, directory: Path, found: Iterable[Found]) -
     }
 
 
-def _listed(directory: Path, *options: str) -> set[str]:
+def _list_with_git(directory: Path, *options: str) -> set[str]:
     return set(ask_git(directory, "ls-files", "-z", *options).split("\0"))
 
 
@@ -187,7 +187,7 @@ def secrets_of_env_file(content: bytes) -> dict[str, int]:
         and not (entry.value.startswith("# ") and not entry.is_literal)
     ]
     for number, line in enumerate(text.split("\n"), 1):
-        match = LINE.fullmatch(line)
+        match = VARIABLE_LINE.fullmatch(line)
         if match and not match["value"].startswith("#") and is_secret(match["name"], match["value"]):
             found.append((number, match["name"]))
     lines: dict[str, int] = {}

@@ -10,7 +10,7 @@ from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.invocation import command
 from consul_docker_host.core.report import say, warn
 from consul_docker_host.core.workspace import Workspace, replacing
-from consul_docker_host.package import secrets
+from consul_docker_host.package.secrets import SECRET_DIRECTORIES, SECRET_PATTERNS
 from consul_docker_host.project import pipelines
 from consul_docker_host.settings.schema import json_schema
 from consul_docker_host.settings.sources import PROJECT_FILE
@@ -19,7 +19,7 @@ SCHEMA_FILE = "cdh.schema.json"
 IGNORE_FILE = ".gitignore"
 # By the path in the project, the file in packaging/project.
 TEMPLATES = {PROJECT_FILE: "cdh.toml", "files/README.md": "files.md", "tasks.py": "tasks.py.in", IGNORE_FILE: "ignore"}
-HEADING = "# Secrets, and files that contain them"
+SECRETS_HEADING = "# Secrets, and files that contain them"
 
 
 def start_project(work: Workspace, *, pipeline: str) -> None:
@@ -86,10 +86,10 @@ def ignore_secrets(directory: Path) -> None:
     shown = os.path.relpath(path)
     present = path.read_bytes() if path.is_file() else b""
     if path.is_symlink() or b"\0" in present:
-        patterns = " ".join(secrets.PATTERNS)
+        patterns = " ".join(SECRET_PATTERNS)
         warn(f"{shown}: git reads neither a link nor UTF-16; make it a file in UTF-8, with: {patterns}")
     elif lacking := _lacking(present):
-        _append(path, present, [HEADING, *lacking])
+        _append(path, present, [SECRETS_HEADING, *lacking])
         say(f"added to {shown}: {' '.join(lacking)}")
     if tracked := _tracked(directory):
         warn(f"git has these secrets already; change them, and run: git rm --cached {shlex.join(tracked)}")
@@ -99,7 +99,7 @@ def _lacking(present: bytes) -> list[str]:
     """Return the patterns that are not there. One that the user has negated stays so."""
     lines = present.decode("utf-8-sig", errors="replace").splitlines()
     named = {line.rstrip(" ").removeprefix("!") for line in lines}
-    return [pattern for pattern in secrets.PATTERNS if pattern not in named]
+    return [pattern for pattern in SECRET_PATTERNS if pattern not in named]
 
 
 def _append(path: Path, present: bytes, lines: list[str]) -> None:
@@ -112,6 +112,6 @@ def _append(path: Path, present: bytes, lines: list[str]) -> None:
 
 def _tracked(directory: Path) -> list[str]:
     """Return the files of the secrets' directories in git's index, on which a .gitignore has no effect."""
-    listed = ask_git(directory, "ls-files", "-z", "--", *secrets.DIRECTORIES)
+    listed = ask_git(directory, "ls-files", "-z", "--", *SECRET_DIRECTORIES)
     paths = [directory / name for name in listed.split("\0") if name]
     return [os.path.relpath(path) for path in paths if not path.name.startswith(".git")]

@@ -316,8 +316,7 @@ def _warn_without_effect(registrator: Registrator, defaults: Source, own: Sequen
 
 
 def _place_of(source: Source, *key: str) -> str:
-    line = find_lines(source.text).get(key)
-    return f"{source.name}{f':{line}' if line else ''}: {'.'.join(key)}"
+    return f"{source.place(*key)}: {'.'.join(key)}"
 
 
 def effective_lines(work: Workspace, sources: Sequence[Source]) -> Iterator[str]:

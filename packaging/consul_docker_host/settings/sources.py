@@ -18,7 +18,14 @@ from consul_docker_host.core.incomplete import refuse_incomplete
 from consul_docker_host.core.invocation import command
 from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.settings.metadata import without_query
-from consul_docker_host.settings.syntax import check_structure, decode, explain_syntax, load_toml, read_limited
+from consul_docker_host.settings.syntax import (
+    check_structure,
+    decode,
+    explain_syntax,
+    find_lines,
+    load_toml,
+    read_limited,
+)
 
 STANDARD_INPUT = "-"
 SINGLE_KEYS = "--set"
@@ -35,6 +42,11 @@ class Source:
     name: str
     text: str
     tables: Mapping[str, Any]
+
+    def place(self, *key: str | int) -> str:
+        """Return FILE:LINE of a key, or only the name if it has no line."""
+        line = find_lines(self.text).get(key)
+        return f"{self.name}:{line}" if line else self.name
 
 
 @dataclass(frozen=True, kw_only=True)

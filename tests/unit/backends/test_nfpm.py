@@ -6,8 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from consul_docker_host.backends.deb_members import pack_files
-from consul_docker_host.backends.nfpm import build_with_nfpm, configuration
+from consul_docker_host.backends.nfpm import build_with_nfpm, configuration, pack_files
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.package.description import FORMATS, Format
 from consul_docker_host.package.plan import Plan

@@ -17,10 +17,19 @@ from consul_docker_host.package.secrets import secret_pattern
 from consul_docker_host.project.start import ignore_secrets
 from consul_docker_host.settings.load import project_settings
 
-DIRECTORIES = ("", "shop/", "files/acme/", "secrets/", "shop/secrets/db/", "a/gossip-keys/", "a/my-secrets/", "a.dump/")
+SECRET_DIRECTORIES = (
+    "",
+    "shop/",
+    "files/acme/",
+    "secrets/",
+    "shop/secrets/db/",
+    "a/gossip-keys/",
+    "a/my-secrets/",
+    "a.dump/",
+)
 BASES = (".env", ".env.example", "a.env", "a.key", "api.token", "a.TOKEN", "token", "b.dump", "b.dump.new", "b.dumps")
 BASES += ("t.tfstate", "t.tfstate.1.backup", ".token", "a b.token", "notes.md")
-NAMES = [*(directory + base for directory in DIRECTORIES for base in BASES), "files/secrets"]
+NAMES = [*(directory + base for directory in SECRET_DIRECTORIES for base in BASES), "files/secrets"]
 SECRETS = ["files/etc/acme/.env", "files/etc/acme/api [1].token", "shop/orders.dump", "shop/secrets/db_password"]
 OTHERS = ["files/etc/apt/keyrings/vendor.key", "files/opt/generated", "shop/settings.env"]
 SETTINGS = 'overlay.directory = "files"\n[[applications]]\nname = "shop"\ndirectory = "shop"\n'
