@@ -17,7 +17,7 @@ lazy from consul_docker_host.consul_release.download import download_release, ve
 lazy from consul_docker_host.consul_release.index import release_of
 lazy from consul_docker_host.consul_release.release import package_of, package_of_archive
 lazy from consul_docker_host.core.workspace import move_file
-lazy from consul_docker_host.image import ami, ami_options, containers, provision
+lazy from consul_docker_host.image import ami, containers, provision
 lazy from consul_docker_host.image.declared import naming_settings, overridden
 lazy from consul_docker_host.image.manifest import differences, read_manifest
 lazy from consul_docker_host.image.request import (
@@ -235,11 +235,11 @@ def make_ami(
     """Upload a raw image through EBS's direct API and register it as an AMI."""
     mistakes = Mistakes()
     with mistakes.collected():
-        wanted = ami.read_ami(Path(image) if image else ami_options.only_raw_image(Workspace()), name)
+        wanted = ami.read_ami(Path(image) if image else ami.only_raw_image(Workspace()), name)
     with mistakes.collected():
-        own_tags = ami_options.read_tags(_listed(tags))
+        own_tags = ami.read_tags(_listed(tags))
     with mistakes.collected():
-        accounts = ami_options.read_accounts(_listed(share_with), kms_key=kms_key)
+        accounts = ami.read_accounts(_listed(share_with), kms_key=kms_key)
     with mistakes.collected():
         if not dry:
             session = ami.open_session(region)

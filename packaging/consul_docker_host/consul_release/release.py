@@ -69,10 +69,9 @@ def build_packages(
             check_version(version, archive)
     with mistakes.collected():
         machine = archive_architecture(architecture, archive)
-    with mistakes.collected():
-        if not key or not Path(key).is_file():
-            reason = f"--hashicorp-key {key}: no such file" if key else "--hashicorp-key: is missing"
-            raise BuildError(f"{reason}; it is needed to verify the archive's signature", hint=KEY_HINT)
+    if not key or not Path(key).is_file():
+        reason = f"--hashicorp-key {key}: no such file" if key else "--hashicorp-key: is missing"
+        mistakes.add(f"{reason}; it is needed to verify the archive's signature", hint=KEY_HINT)
     with mistakes.collected():
         choice = choose_backend(backend)
     mistakes.refuse()

@@ -9,7 +9,7 @@ import hashlib
 import json
 import re
 import shlex
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
@@ -19,10 +19,10 @@ import boto3
 from botocore.config import Config
 from botocore.exceptions import BotoCoreError, ClientError
 
-from consul_docker_host.core.errors import BuildError
+from consul_docker_host.core.errors import BuildError, Mistakes
 from consul_docker_host.core.invocation import command
 from consul_docker_host.core.report import say, stage, warn
-from consul_docker_host.image.ami_options import unshareable
+from consul_docker_host.core.workspace import Workspace
 
 BLOCK = 512 * 1024
 GIB = 1 << 30
@@ -32,6 +32,9 @@ SNAPSHOT_SECONDS, POLL_SECONDS = 900, 5
 EC2_ARCHITECTURES = {"amd64": "x86_64", "arm64": "arm64"}
 INSTANCE_TYPES = {"amd64": "t3.small", "arm64": "t4g.small"}
 NOT_IN_NAME = re.compile(r"[^A-Za-z0-9()\[\] ./'@_-]")
+ACCOUNT = re.compile(r"[0-9]{12}")
+# The limits of EBS's direct API, which are below those of EC2.
+LONGEST_KEY, LONGEST_VALUE = 127, 255
 RIGHTS = (
     "ebs:StartSnapshot, PutSnapshotBlock, CompleteSnapshot; "
     "ec2:CreateTags, DescribeImages, DescribeSnapshots, DeleteSnapshot, RegisterImage"
@@ -101,6 +104,55 @@ class Ami:
             ],
             "TagSpecifications": [{"ResourceType": "image", "Tags": self.aws_tags}],
         }
+
+
+def only_raw_image(work: Workspace) -> Path:
+    """Return the raw image in dist/images/; raise BuildError unless there is exactly one."""
+    folder = work.dist / "images"
+    images = sorted(folder.glob("*.raw"))
+    if len(images) == 1:
+        return images[0]
+    missing = f"--image: is missing, and {work.shown(folder)}/ has"
+    if not images:
+        raise BuildError(f"{missing} no raw image", hint=f"{command()} image --format raw makes one")
+    raise BuildError(f"{missing} {len(images)} raw images", hint=f"give one of: {', '.join(map(work.shown, images))}")
+
+
+def read_tags(pairs: Sequence[str]) -> dict[str, str]:
+    """Return the tags of ``--tags KEY=VALUE``."""
+    tags, mistakes = {}, Mistakes()
+    for pair in pairs:
+        key, equals, value = pair.partition("=")
+        if not (key.strip() and equals):
+            mistakes.add(f"--tags {pair}: is not KEY=VALUE", hint="for example --tags team=platform,stage=prod")
+        elif key.strip().lower().startswith("aws:"):
+            mistakes.add(f"--tags {pair}: AWS reserves the prefix aws:", hint="use another key")
+        elif len(key) > LONGEST_KEY or len(value) > LONGEST_VALUE:
+            hint = f"a key has at most {LONGEST_KEY} characters, and a value {LONGEST_VALUE}"
+            mistakes.add(f"--tags {pair}: is too long", hint=hint)
+        tags[key.strip()] = value
+    mistakes.refuse()
+    return tags
+
+
+def read_accounts(accounts: Sequence[str], *, kms_key: str) -> tuple[str, ...]:
+    """Return the accounts of ``--share-with``."""
+    mistakes = Mistakes()
+    for account in accounts:
+        if not ACCOUNT.fullmatch(account.strip()):
+            mistakes.add(f"--share-with {account}: is not the ID of an AWS account", hint="give its 12 digits")
+    if accounts and "alias/aws/" in kms_key:
+        mistakes.errors.append(unshareable(f"--kms-key {kms_key}"))
+    mistakes.refuse()
+    return tuple(dict.fromkeys(account.strip() for account in accounts))
+
+
+def unshareable(subject: str) -> BuildError:
+    """Return the error for an AMI that is to be shared, but would be encrypted with a key that AWS manages."""
+    return BuildError(
+        f"--share-with: {subject}: AWS manages this key, and no other account can use it",
+        hint="give --kms-key with a key of your own (aws kms create-key), and let the other accounts use it",
+    )
 
 
 def read_ami(image: Path, name: str) -> Ami:

@@ -41,20 +41,17 @@ def check_machine(request: Request, folder: Path, *, has_boot_test: bool = False
     ``has_boot_test``: the image is boot-tested as well; ``is_emulated``: without hardware virtualisation.
     """
     mistakes = Mistakes()
-    with mistakes.collected():
-        if os.geteuid() != 0:
-            raise BuildError("making an image needs root: its files belong to root", hint=f"run: {sudo_command()}")
+    if os.geteuid() != 0:
+        mistakes.add("making an image needs root: its files belong to root", hint=f"run: {sudo_command()}")
     with mistakes.collected():
         refuse_missing_tools(request, has_boot_test=has_boot_test)
-    with mistakes.collected():
-        if has_boot_test and not is_emulated and request.architecture != own_architecture():
-            reason = f"this machine cannot boot an image for {request.architecture} by it"
-            raise BuildError(f"--accel kvm: {reason}", hint="leave --accel out")
-    with mistakes.collected():
-        if (free := shutil.disk_usage(folder).free) < FREE_SPACE:
-            reason = f"{folder} has {free / 2**30:.1f} GiB free, but building an image needs {FREE_SPACE >> 30} GiB"
-            hint = "free some disk space, or put the checkout and XDG_CACHE_HOME elsewhere"
-            raise BuildError(f"no space left: {reason}", hint=hint)
+    if has_boot_test and not is_emulated and request.architecture != own_architecture():
+        reason = f"this machine cannot boot an image for {request.architecture} by it"
+        mistakes.add(f"--accel kvm: {reason}", hint="leave --accel out")
+    if (free := shutil.disk_usage(folder).free) < FREE_SPACE:
+        reason = f"{folder} has {free / 2**30:.1f} GiB free, but building an image needs {FREE_SPACE >> 30} GiB"
+        hint = "free some disk space, or put the checkout and XDG_CACHE_HOME elsewhere"
+        mistakes.add(f"no space left: {reason}", hint=hint)
     mistakes.refuse()
 
 

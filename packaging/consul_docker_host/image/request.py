@@ -124,24 +124,21 @@ def read_request(  # noqa: PLR0913 - one for each option
     machine, debs, files = "", tuple[Path, ...](), tuple[Path, ...]()
     mistakes = Mistakes()
     if base:
-        with mistakes.collected():
-            of_new_system = {"--suite": suite, "--mirror": mirror, "--bios": is_bios}
-            if names := ", ".join(name for name, value in of_new_system.items() if value):
-                raise BuildError(f"{names}: cannot be combined with --base, which already provides the system")
+        of_new_system = {"--suite": suite, "--mirror": mirror, "--bios": is_bios}
+        if names := ", ".join(name for name, value in of_new_system.items() if value):
+            mistakes.add(f"{names}: cannot be combined with --base, which already provides the system")
         with mistakes.collected():
             base_file = find_file(base, "--base")
     suite = suite or SUITE
     with mistakes.collected():
         more = find_suite(defaults["suites"], suite)["more"]
-    with mistakes.collected():
-        if format_name not in ImageFormat:
-            raise BuildError(f"--format {format_name}: unknown", hint=f"known: {', '.join(ImageFormat)}")
+    if format_name not in ImageFormat:
+        mistakes.add(f"--format {format_name}: unknown", hint=f"known: {', '.join(ImageFormat)}")
     with mistakes.collected():
         own = base_architecture(base_file) if base_file else ""
         machine = image_architecture(architecture, own=own)
-    with mistakes.collected():
-        if is_bios and machine not in ("", "amd64"):
-            raise BuildError(f"--bios: {machine} boots only by UEFI", hint="leave --bios out")
+    if is_bios and machine not in ("", "amd64"):
+        mistakes.add(f"--bios: {machine} boots only by UEFI", hint="leave --bios out")
     with mistakes.collected():
         least = defaults["size"]
         bytes_wanted = grown_size(base_file, size, least) if base_file else disk_size(size or least)
@@ -312,7 +309,7 @@ def read_preload(paths: Sequence[str]) -> tuple[Path, ...]:
     with mistakes.collected():
         files = check_each(lambda path: find_file(path, "--preload"), paths)
     for name in sorted({name for name in names if names.count(name) > 1}):
-        mistakes.errors.append(BuildError(f"--preload: {name} is given twice", hint="give each file its own name"))
+        mistakes.add(f"--preload: {name} is given twice", hint="give each file its own name")
     mistakes.refuse()
     return files
 

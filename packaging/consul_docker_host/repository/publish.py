@@ -59,9 +59,8 @@ def read_options(read: Callable[[], Settings], access: Access, channel: str = ""
     with mistakes.collected():
         if access.key:
             find_secret(access.key)
-    with mistakes.collected():
-        if access.passphrase_file and not Path(access.passphrase_file).is_file():
-            raise BuildError(f"--passphrase-file {access.passphrase_file}: no such file")
+    if access.passphrase_file and not Path(access.passphrase_file).is_file():
+        mistakes.add(f"--passphrase-file {access.passphrase_file}: no such file")
     mistakes.refuse()
     return settings
 

@@ -4,7 +4,7 @@ import pytest
 
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.workspace import Workspace
-from consul_docker_host.image.ami_options import only_raw_image, read_accounts, read_tags
+from consul_docker_host.image.ami import only_raw_image, read_accounts, read_tags
 
 
 def test_the_image_is_the_only_raw_one(tmp_path):
