@@ -89,6 +89,12 @@ def test_one_module_alone_starts_programs(path: Path) -> None:
     assert "shell=" not in used
 
 
+def test_a_script_has_defined_all_its_functions_before_it_starts():
+    for path in SOURCES:
+        after = path.read_text().partition('\nif __name__ == "__main__":')[2]
+        assert not re.search(r"^(def|class) ", after, re.MULTILINE), path
+
+
 # What a text has that a shell is to run: operators, redirections, expansions, pipes.
 SHELL = re.compile(
     r"\|\| |&& |\$\(|\$[@#*1-9]|[0-9]?>/dev/|; (then|do|done|fi) *$|\| (awk|grep|head|jq|sed|tail|tr)\b", re.MULTILINE

@@ -222,25 +222,6 @@ def print_line(line: str) -> None:
     print(f"inv: {line}", file=sys.stderr, flush=True)
 
 
-def main() -> int:
-    """Make .venv for the launcher and return its exit code."""
-    for number in (signal.SIGTERM, signal.SIGHUP):
-        signal.signal(number, signal.default_int_handler)
-    try:
-        make(Environment(root=ROOT))
-    except KeyboardInterrupt:
-        print_line("stopped: .venv is incomplete; the next ./inv creates it again")
-        return 130
-    except (BuildError, OSError) as error:
-        print_line(describe(error))
-        return 1
-    return 0
-
-
-if __name__ == "__main__":
-    sys.exit(main())
-
-
 def create_venv(path: Path) -> None:
     """Create an environment with pip."""
     try:
@@ -264,3 +245,22 @@ def fetching_environment(prefix: str, settings: Sequence[str]) -> dict[str, str]
     """Return the caller's variables by which a program that fetches packages finds its index."""
     names = (*FETCHING, *(f"{prefix}_{setting}" for setting in settings))
     return network_environment() | {name: os.environ[name] for name in names if name in os.environ}
+
+
+def main() -> int:
+    """Make .venv for the launcher and return its exit code."""
+    for number in (signal.SIGTERM, signal.SIGHUP):
+        signal.signal(number, signal.default_int_handler)
+    try:
+        make(Environment(root=ROOT))
+    except KeyboardInterrupt:
+        print_line("stopped: .venv is incomplete; the next ./inv creates it again")
+        return 130
+    except (BuildError, OSError) as error:
+        print_line(describe(error))
+        return 1
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
