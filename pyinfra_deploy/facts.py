@@ -1,23 +1,47 @@
-"""Facts about a host, read before anything is changed; a fact never contains a secret, only its digest."""
+"""Read a host in one call: scripts/observe.sh prints one JSON document, which becomes a HostState.
+
+A state never contains a secret, only its digest.
+"""
 
 import json
-from dataclasses import dataclass
-from typing import Any
+import shlex
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass, field
+from typing import Annotated, Any, Literal
 
-from pyinfra.api.facts import FactBase
+from pydantic import BaseModel, PlainValidator
+from pyinfra.context import host
 
+from consul_docker_host.snippets.programs import HASHICORP
+from pyinfra_deploy.inventory.current import host_data
+from pyinfra_deploy.inventory.data import SECRETS, SECURE, package_name, private_files_of, secret_target
+from pyinfra_deploy.inventory.instructions import instructions_in
+from pyinfra_deploy.inventory.project import read_project
+from pyinfra_deploy.record.revision import Record, record_in
 from pyinfra_deploy.remote import script
-from pyinfra_deploy.remote.comparison import ForeignOutputError
-from pyinfra_deploy.remote.repository import NAME
+from pyinfra_deploy.remote.agent import replies_in
+from pyinfra_deploy.remote.questions import UnknownAnswerError, ask_script
+from pyinfra_deploy.remote.repository import KEY_FILES, NAME, source_files
+from pyinfra_deploy.remote.script import one_line
 
 SETTINGS_FILE = f"/etc/default/{NAME}"
 # The host's own command touches this file when it has rendered Consul's configuration completely.
 APPLIED = f"/run/{NAME}/consul.whole"
+MEMBERSHIP = f"/etc/{NAME}/cluster"
+RELEASES = f"/var/lib/{NAME}-releases"
+RECORD = f"{RELEASES}/revision.json"
+# Like the data, and unlike RELEASES, it outlasts a removal.
+DATA_ID = f"/var/lib/{NAME}-data-id"
+# Every public file that a deploy may write, and Consul's secrets.
+WRITTEN = (*map(secret_target, SECRETS), *source_files(), *KEY_FILES.values())
+_STATE = "consul_docker_host_state"
+# These members of a state start a program or need validated data, so they are read only on request.
+type Extra = Literal["consul", "unapplied", "lacks_compose", "key", "check", "agent", "peers", "applications"]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Installed:
-    """The host's package family, and the version of our package; empty if it is missing or only partly installed.
+    """The host's package family, and the version of a package; empty if it is missing or only partly installed.
 
     If it is missing, ``other`` is the package of another name that provides consul-docker-host on the host.
     ``kept`` are the overlay's files of which the host has its own version, or none.
@@ -31,340 +55,225 @@ class Installed:
     kept: tuple[str, ...] = ()
     partial: str = ""  # the version that dpkg has begun to install
 
-
-class InstalledPackage(FactBase[Installed]):
-    """The state of a package in dpkg's or rpm's database."""
-
-    def command(self, manager: str = "", package: str = NAME) -> str:
-        """Print the family in the first line, and the version in the second."""
-        return script.command("installed.sh", manager, package)
-
-    def process(self, output: list[str]) -> Installed:
-        """Return the parsed lines."""
-        family, _, manager = output[0].partition(" ")
-        if family not in {"deb", "rpm"}:
-            raise ForeignOutputError(output[0])
-        version, is_zypper = output[1] if len(output) > 1 else "", manager == "zypper"
-        match version.split():
-            case ["other", other, its_version]:
-                return Installed(family=family, version="", is_zypper=is_zypper, other=other, other_version=its_version)
-            case ["partial", its_version]:
-                return Installed(family=family, version="", partial=script.one_line(its_version))
-        kept = tuple(line.removeprefix("kept ") for line in output[2:] if line.startswith("kept "))
-        return Installed(family=family, version=version, is_zypper=is_zypper, kept=kept)
-
-
-class Content(FactBase[dict[str, str]]):
-    """The digest of our installed package's content, by family."""
-
-    def command(self, offered: tuple[str, ...] = (), package: str = NAME) -> str:
-        """Print the digests; ``offered`` are the script's arguments for a version in the repository instead."""
-        return script.command("content.sh", package, *offered)
-
-    def process(self, output: list[str]) -> dict[str, str]:
-        """Return the lines as a mapping."""
-        return {family: digest for family, _, digest in (line.partition(" ") for line in output)}
-
-    default = dict  # for a host without the package
-
-
-class MissingPackages(FactBase[list[str]]):
-    """Those of some packages that the host lacks."""
-
-    def command(self, family: str, packages: tuple[str, ...]) -> str:
-        """Print each such package."""
-        return script.command("missing.sh", family, *packages)
-
-    def process(self, output: list[str]) -> list[str]:
-        """Return the packages."""
-        return output
-
-    default = list  # for a host that has all of them
-
-
-class PlacedFiles(FactBase[dict[str, str]]):
-    """Files by path as ``MODE OWNER DIGEST``; the key "group" is present if the host has Consul's group."""
-
-    def command(self, paths: tuple[str, ...]) -> str:
-        """Print a line for each existing file."""
-        return script.command("placed.sh", *paths)
-
-    def process(self, output: list[str]) -> dict[str, str]:
-        """Return the lines as a mapping."""
-        return dict(line.split("|", 1) for line in output if "|" in line)
-
-    default = dict
-
-
-class _Lines(FactBase[list[str]]):
-    def process(self, output: list[str]) -> list[str]:
-        """Return the lines."""
-        return [script.one_line(line) for line in output]
-
-    default = list  # for a host that prints nothing
-
-
-class OtherSecrets(_Lines):
-    """A first line, and then the paths whose files do not have the digests and owners on standard input."""
-
-    def command(self) -> str:
-        """Compare on the host, so that no digest is printed."""
-        return script.command("private-state.sh")
-
-
-class OtherLogins(_Lines):
-    """The lines of scripts/logins.py about the logins on standard input; none on a host without Python."""
-
-    def command(self) -> str:
-        """Compare on the host, so that no login is printed."""
-        return script.command("if-python.sh", script.text_of("logins.py"), "compare")
-
-
-class ListedSources(_Lines):
-    """apt's sources as ``ADDRESS SUITE FILE``."""
-
-    def command(self) -> str:
-        """Let apt read its files."""
-        return script.command("listed.sh")
-
-
-class UnsetVariables(_Lines):
-    """Those of some variables that an env file does not set."""
-
-    def command(self, path: str, names: tuple[str, ...]) -> str:
-        """Print each such name."""
-        return script.command("unset.sh", path, *names)
-
-
-class PackagedFiles(FactBase[list[str]]):
-    """The paths that belong to a package in dpkg's or rpm's database."""
-
-    def command(self, paths: tuple[str, ...]) -> str:
-        """Print each such path."""
-        return script.command("packaged.sh", *paths)
-
-    def process(self, output: list[str]) -> list[str]:
-        """Return the paths."""
-        return output
-
-    default = list
-
-
-class HostSettings(FactBase[str]):
-    """The text of the host's own settings file, which names files with secrets but contains none."""
-
-    def command(self) -> str:
-        """Print the file."""
-        return script.command("settings-read.sh", SETTINGS_FILE)
-
-    default = str  # for a missing file
-
-
-class IsApplied(FactBase[bool]):
-    """Whether the host has applied its settings and secrets: none of the files is newer than the last rendering."""
-
-    def command(self, paths: tuple[str, ...]) -> str:
-        """Print a first line, which distinguishes an answer from silence, and then each newer file."""
-        return script.command("applied.sh", APPLIED, *paths)
-
-    def process(self, output: list[str]) -> bool:
-        """Return whether no file is newer."""
-        return output == ["asked"]
-
-    default = bool
-
-
-class OutdatedAgent(FactBase[list[str]]):
-    """Why the running agent needs a restart although no setting has changed, such as a new version of Consul."""
-
-    def command(self) -> str:
-        """Ask the host's own command."""
-        return script.command("outdated.sh")
-
-    def process(self, output: list[str]) -> list[str]:
-        """Return the reasons."""
-        try:
-            return [script.one_line(reason) for reason in json.loads(output[-1])["value"]]
-        except ValueError, KeyError, TypeError:
-            return []
-
-    default = list
-
-
-class RunsServer(FactBase[bool]):
-    """Whether a Consul server runs on the host, whatever installed it."""
-
-    def command(self) -> str:
-        """Print a first line, which distinguishes an answer from silence, and then "server" if there is one."""
-        return script.command("server.sh")
-
-    def process(self, output: list[str]) -> bool:
-        """Return whether the second line is there."""
-        return "server" in output[1:]
-
-    default = bool
-
-
-class ConsulProgram(FactBase[str]):
-    """``present`` if the host has Consul's program, ``offered`` if its package manager can install it, else empty."""
-
-    def command(self) -> str:
-        """Print a first line, which distinguishes an answer from silence, and then the word."""
-        return script.command("consul.sh")
-
-    def process(self, output: list[str]) -> str:
-        """Return the word."""
-        return output[-1] if len(output) > 1 else ""
-
-    @staticmethod
-    def default() -> str:
-        """Return the value for a host that gives no answer; the next step finds out why it gives none."""
-        return "present"
-
-
-class LacksCompose(FactBase[bool]):
-    """Whether the host has Docker, but not Compose 2."""
-
-    def command(self) -> str:
-        """Print a word if so."""
-        return script.command("compose.sh")
-
-    def process(self, output: list[str]) -> bool:
-        """Return whether the word is there."""
-        return output == ["missing"]
-
-    default = bool  # for a host that prints nothing
-
-
-class ConsulProgramVersion(FactBase[str]):
-    """The version of Consul's program, whatever installed it; empty without one."""
-
-    def command(self) -> str:
-        """Print a first line, and then the version."""
-        return script.command("consul.sh", "version")
-
-    def process(self, output: list[str]) -> str:
-        """Return the version."""
-        return script.one_line(output[-1]) if len(output) > 1 else ""
-
-    default = str
-
-
-class ConsulPin(FactBase[str]):
-    """The series or release at which the package manager keeps Consul; empty without a pin."""
-
-    def command(self, family: str) -> str:
-        """Print the version."""
-        return script.command("pinned.sh", family)
-
-    def process(self, output: list[str]) -> str:
-        """Return the version."""
-        return script.one_line(output[0])
-
-    default = str  # for a host without a pin
-
-
-class OfferedConsul(FactBase[list[str]]):
-    """The versions of the package consul in the host's repositories."""
-
-    def command(self, family: str, lists: str) -> str:
-        """Print each version; the script explains ``lists``."""
-        return script.command("offered.sh", family, lists)
-
-    def process(self, output: list[str]) -> list[str]:
-        """Return the versions."""
-        return [script.one_line(line) for line in output if line.strip()]
-
-    default = list  # for a host whose repositories have none
-
-
-class LeftPrograms(FactBase[dict[str, str]]):
-    """The programs that a removal leaves, each with the addresses at which other hosts reach it."""
-
-    def command(self) -> str:
-        """Print a line for each."""
-        return script.command("left.sh")
-
-    def process(self, output: list[str]) -> dict[str, str]:
-        """Return the lines as a mapping."""
-        return {name: places for name, _, places in (script.one_line(line).partition(" ") for line in output[1:])}
-
-    default = dict
-
-
-class Itself(FactBase[dict[str, Any]]):
-    """Who the host's agent is: node, address, datacenter, role, consul (its version), joined; empty without one."""
-
-    def command(self) -> str:
-        """Ask the agent."""
-        return script.agent_command("itself")
-
-    def process(self, output: list[str]) -> dict[str, Any]:
-        """Return the parsed answer; a host whose package is unusable gives none."""
-        try:
-            answer = json.loads(output[-1])
-        except ValueError:
-            return {}
-        return answer if isinstance(answer, dict) else {}
-
-    default = dict
-
-
-class AgentStart(FactBase[str]):
-    """What changes with each start of Consul's own unit; empty unless that runs."""
-
-    def command(self) -> str:
-        """Ask systemd."""
-        return script.command("started.sh")
-
-    def process(self, output: list[str]) -> str:
-        """Return the lines."""
-        return " ".join(output) if "ActiveState=active" in output else ""
-
-    default = str  # for a host without systemd
-
-
-class SeenMembers(FactBase[dict[str, str]]):
-    """How a host's agent sees other members: by node "alive", or what is wrong; empty without a cluster."""
-
-    def command(self, seconds: float, nodes: tuple[str, ...]) -> str:
-        """Ask the agent about NODE@ADDRESS."""
-        return script.agent_command("seen", str(seconds), *nodes)
-
-    def process(self, output: list[str]) -> dict[str, str]:
-        """Return the lines as a mapping."""
-        lines = (script.one_line(line).partition(" ") for line in output if not line.startswith(script.UNUSABLE))
-        return {node: state for node, _, state in lines}
-
-    default = dict
-
-
-class Check(FactBase[dict[str, Any] | None]):
-    """The report of the host's own check; None if it is not installed."""
-
-    def command(self) -> str:
-        """Run the check; a broken item is an answer, not an error."""
-        return script.command("check.sh", NAME)
-
-    def process(self, output: list[str]) -> dict[str, Any] | None:
-        """Return the parsed answer."""
-        try:
-            answer = json.loads("\n".join(output))
-        except ValueError:
-            return None
-        return answer if isinstance(answer, dict) else None
-
-
-class Api(FactBase[str]):
-    """An answer of the host's own agent, asked with the agent's rights; empty if it gives none."""
-
-    def command(self, path: str) -> str:
-        """Ask through the package's own modules, which keep the token out of argv."""
-        return script.agent_command("api", path)
-
-    def process(self, output: list[str]) -> str:
-        """Return the parsed answer."""
-        script.raise_unusable(output)
-        return "\n".join(output)
-
-    default = str
+    @property
+    def any_version(self) -> str:
+        """The version of the package, of the one that it is to replace, or of a partial installation."""
+        return self.version or self.other_version or self.partial
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Member:
+    """A host's membership; ``cluster`` is the digest of its CA's public key, and empty if the host has none."""
+
+    cluster: str = ""
+    role: str = ""
+    datacenter: str = ""
+    is_forming: bool = False
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Stored:
+    """What a host has of its applications; each mapping is by application."""
+
+    started: list[str] = field(default_factory=list)  # the applications that have containers
+    data: dict[str, list[str]] = field(default_factory=dict)  # the volumes and paths that hold its data
+    resumable: list[str] = field(default_factory=list)  # those with data here that no setting has taken off the host
+    filled: dict[str, list[str]] = field(default_factory=dict)  # the variables of its secrets that have a value
+    watched: dict[str, list[str]] = field(default_factory=dict)  # the host's files that its containers are made of
+    variables: dict[str, str] = field(default_factory=dict)  # the installed package's variables, as an env file
+    index: list[dict[str, Any]] = field(default_factory=list)  # that of the installed package
+    built_in: dict[str, Any] = field(default_factory=dict)  # the settings that the installed package was built with
+    closed_ports: dict[str, list[list[str]]] = field(default_factory=dict)  # the ports that its guard closes
+    open_ports: dict[str, dict[str, Any]] = field(default_factory=dict)  # or else its services, with their `ports`
+    past: dict[str, dict[str, Any]] = field(default_factory=dict, repr=False)  # its secrets, as salted digests
+
+    @property
+    def present(self) -> set[str]:
+        """The applications that the host may run although they keep data, and no setting names them."""
+        return {*self.started, *self.resumable}
+
+
+def _lines_in(text: str) -> tuple[str, ...]:
+    return tuple(one_line(line) for line in text.split("\n") if line)
+
+
+def pairs_in(lines: Iterable[str]) -> dict[str, str]:
+    """Return the rest of each line by its first word."""
+    return {word: rest for word, _, rest in (one_line(line).partition(" ") for line in lines)}
+
+
+def installed_in(text: str) -> Installed:
+    """Parse the output of scripts/installed.sh."""
+    first, version, *more = (*text.split("\n"), "")
+    family, _, manager = first.partition(" ")
+    if family not in {"deb", "rpm"}:
+        raise UnknownAnswerError("no answer about the installed packages; find out what dpkg or rpm waits for there")
+    is_zypper = manager == "zypper"
+    match one_line(version).split():
+        case ["other", other, its_version]:
+            return Installed(family=family, version="", is_zypper=is_zypper, other=other, other_version=its_version)
+        case ["partial", its_version]:
+            return Installed(family=family, version="", partial=its_version)
+    kept = tuple(one_line(line.removeprefix("kept ")) for line in more if line.startswith("kept "))
+    return Installed(family=family, version=one_line(version), is_zypper=is_zypper, kept=kept)
+
+
+def member_in(text: str) -> Member:
+    """Parse a membership; the host's own check reports a damaged record."""
+    cluster, progress, *lines = (*text.split("\n"), "")
+    try:
+        record = json.loads("".join(lines))
+        role, datacenter = (one_line(record[key]) for key in ("role", "datacenter"))
+    except ValueError, KeyError, TypeError:
+        role = datacenter = ""
+    return Member(cluster=cluster, role=role, datacenter=datacenter, is_forming=progress == "forming")
+
+
+def check_in(text: str) -> dict[str, Any] | None:
+    """Parse the report of a host's check; None if the text is none."""
+    try:
+        report = json.loads(text)
+    except ValueError:
+        return None
+    return report if isinstance(report, dict) else None
+
+
+def _files_in(text: str) -> dict[str, str]:
+    return dict(line.split("|", 1) for line in text.split("\n") if "|" in line)
+
+
+_Flag = Annotated[bool, PlainValidator(bool)]
+_Line = Annotated[str, PlainValidator(one_line)]
+_Lines = Annotated[tuple[str, ...], PlainValidator(_lines_in)]
+_Pairs = Annotated[Mapping[str, str], PlainValidator(lambda text: pairs_in(_lines_in(text)))]
+_Text = Annotated[str, PlainValidator(str)]
+
+
+class HostState(BaseModel, frozen=True):
+    """What a host has and runs. The members with a default are those of ``Extra``."""
+
+    package: Annotated[Installed, PlainValidator(installed_in)]
+    content: _Pairs  # the digest of the package's content, by family
+    has_old_package: _Flag  # of a release before 0.6.0, whatever its name and version are
+    pin: _Line  # the series or release at which the package manager keeps Consul
+    programs: _Lines
+    has_consul_group: _Flag
+    files: Annotated[Mapping[str, str], PlainValidator(_files_in)]  # MODE OWNER DIGEST of those of WRITTEN that exist
+    settings: _Text  # the host's own file, which names files with secrets but contains none
+    member: Annotated[Member, PlainValidator(member_in)]
+    signs: _Lines  # that the host runs Consul, or has been a member of a cluster
+    runs_server: _Flag
+    # What changes with each start of Consul's own unit; empty unless that runs.
+    agent_start: Annotated[str, PlainValidator(lambda text: text if "ActiveState=active" in _lines_in(text) else "")]
+    record: Annotated[Record, PlainValidator(record_in)]
+    releases: _Text
+    data_id: _Line
+
+    consul: Annotated[Installed, PlainValidator(installed_in)] = Installed(family="", version="")
+    unapplied: _Lines = (APPLIED,)  # those of applied_paths that are newer than the last rendering
+    lacks_compose: _Flag = False  # the host has Docker, but not Compose 2
+    key: _Pairs = {}  # the lines of scripts/key-state.sh
+    check: Annotated[dict[str, Any] | None, PlainValidator(check_in)] = None
+    # Who the agent is: node, address, datacenter, role, consul (its version) and joined; empty without one.
+    agent: Annotated[Mapping[str, Any], PlainValidator(lambda text: replies_in(text)[0].value or {})] = {}
+    # The servers of its cluster: https://developer.hashicorp.com/consul/api-docs/status
+    peers: Annotated[frozenset[str], PlainValidator(lambda text: frozenset(replies_in(text)[0].value or ()))] = (
+        frozenset()
+    )
+    applications: Annotated[Stored, PlainValidator(lambda text: Stored(**json.loads(text or "{}")))] = Stored()
+
+    def has_applied(self, paths: Iterable[str]) -> bool:
+        """Return whether the host runs with the present content of these files; it needs ``unapplied``."""
+        return {APPLIED, *paths}.isdisjoint(self.unapplied)
+
+
+def observe(*extras: Extra) -> HostState:
+    """Return the state of the current host. It is read again only after a change, or for a further extra."""
+    data = host_data()
+    # pyinfra's own command may wait for a confirmation between its plan and the steps.
+    subject = data, host.state.is_executing
+    former, document, state = host.connector_data.get(_STATE, (None, {}, None))
+    if former != subject:
+        document, state = {}, None
+    readers = ({} if state else _readers(data)) | {
+        each: _reader_of(each, data) for each in extras if each not in document
+    }
+    if readers:
+        document = document | _read(readers)
+        state = HostState.model_validate(document)
+        host.connector_data[_STATE] = subject, document, state
+    found: HostState = state
+    return found
+
+
+def assume_check(check: Mapping[str, Any] | None) -> None:
+    """Let the steps be planned with a check that the host has given before."""
+    host.connector_data[_STATE] = (host_data(), False), {"check": json.dumps(check)}, None
+
+
+def forget_state() -> None:
+    """Let the next ``observe`` ask the host, which is about to change."""
+    host.connector_data.pop(_STATE, None)
+
+
+def _read(readers: Mapping[str, tuple[str, ...]]) -> dict[str, str]:
+    output = "\n".join(ask_script("observe.sh", *(shlex.join((name, *call)) for name, call in readers.items())))
+    # pyinfra's own connector lets a greeting through.
+    if greeting := output.partition('{"')[0]:
+        remedy = "let start-up files such as .bashrc print only in interactive shells"
+        raise UnknownAnswerError(f'it has printed "{one_line(greeting)}" before its answer; {remedy}')
+    try:
+        # The script escapes only quotes, backslashes and line breaks.
+        return dict(json.loads(output.partition("\n")[0], strict=False))
+    except ValueError:
+        raise UnknownAnswerError("its answer is missing or incomplete") from None
+
+
+def _readers(data: Mapping[str, Any]) -> dict[str, tuple[str, ...]]:
+    """Return the function of observe.sh, with its arguments, for each member that every state has."""
+    return {
+        "package": ("read_installed", data["cdh_manager"], package_name(data)),
+        "content": ("read_content", package_name(data)),
+        "has_old_package": ("read_old_package",),
+        "pin": ("read_pin",),
+        "programs": ("read_programs",),
+        "has_consul_group": ("read_group", "consul"),
+        "files": ("read_files", *WRITTEN),
+        "settings": ("read_text", SETTINGS_FILE),
+        "member": ("read_member", MEMBERSHIP),
+        "signs": ("read_signs",),
+        "runs_server": ("read_server",),
+        "agent_start": ("read_agent_start",),
+        "record": ("read_text", RECORD),
+        "releases": ("read_releases", RELEASES),
+        "data_id": ("read_text", DATA_ID),
+    }
+
+
+def _reader_of(extra: Extra, data: Mapping[str, Any]) -> tuple[str, ...]:
+    match extra:
+        case "consul":
+            return "read_installed", data["cdh_manager"], "consul"
+        case "unapplied":
+            return "read_unapplied", APPLIED, *applied_paths(data)
+        case "key":
+            return "read_key_state", *key_arguments(data)
+        case "agent" | "peers":
+            asked = {"action": "itself"} if extra == "agent" else {"action": "api", "arguments": ["status/peers"]}
+            return "read_agent", script.text_of("agent.py"), json.dumps([asked])
+        case "applications":
+            env_file = (script.HOST_PROGRAM / "applications/env_file.py").read_text()
+            return "read_by_python", script.text_of("applications.py"), env_file
+    return ("read_check",) if extra == "check" else ("read_compose",)
+
+
+def applied_paths(data: Mapping[str, Any]) -> tuple[str, ...]:
+    """Return the files after whose change the host has to apply its settings."""
+    placed = (secret_target(name) for name in SECRETS if data[name])
+    return SETTINGS_FILE, *placed, *private_files_of(data), *([f"{MEMBERSHIP}/member.json"] if data[SECURE] else [])
+
+
+def key_arguments(data: Mapping[str, Any]) -> tuple[str, ...]:
+    """Return the URLs of Consul's deb and rpm repositories, and the fingerprints of their keys."""
+    project = instructions_in(data).project or read_project(None)
+    return *(project.consul_mirror or HASHICORP[family] for family in ("deb", "rpm")), " ".join(project.consul_keys)

@@ -7,14 +7,19 @@ from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, contextmanager
 from dataclasses import replace
+from functools import partial
 
+from pyinfra_deploy.facts import Member, observe
 from pyinfra_deploy.inventory.data import SECURE, Hosts, has_membership, role_of
 from pyinfra_deploy.inventory.instructions import Entry, Instructions, instructions_in, with_instructions
 from pyinfra_deploy.planning.waves import by_datacenter
+from pyinfra_deploy.remote.agent import request
+from pyinfra_deploy.remote.questions import ask_script
 from pyinfra_deploy.ssh.advice import as_root_on
-from pyinfra_deploy.ssh.session import ask, first_answer, names_of, silent
-from pyinfra_deploy.steps.cluster import TOKEN_TTL, HostMember, Member, NewToken, RevokedToken
+from pyinfra_deploy.ssh.session import ask, first_answer, names_of
 
+# A token is made before its wave, and has to outlast the installation of the packages.
+TOKEN_TTL = "30m"  # noqa: S105 - a time
 # By host; None for one that gives no answer.
 Members = Mapping[str, Member | None]
 
@@ -60,7 +65,7 @@ def add_entries(hosts: Hosts, everyone: Hosts) -> None:
 def members_of(hosts: Hosts, role: str) -> Members:
     """Return the memberships of the hosts of a role."""
     chosen = {name: hosts[name] for name in names_of(hosts, role)}
-    answers, _ = ask(chosen, lambda opened, host: opened.fact(host, HostMember), silent) if chosen else ({}, ())
+    answers, _ = ask(chosen, lambda: observe().member)
     return {name: answers.get(name) for name in chosen}
 
 
@@ -96,7 +101,7 @@ def invited(hosts: Hosts, servers: Hosts, say: Callable[[str], None]) -> Iterato
     with ExitStack() as stack:
         for entry, role in dict.fromkeys(needs.values()):
             asked = {name: servers[name] for name in entry.servers}
-            token = first_answer(asked, NewToken, silent, stdin="", role=role)
+            token = first_answer(asked, partial(_make_token, role))
             if not token:
                 remedy = f"{as_root_on(entry.servers[0], asked[entry.servers[0]])} consul-docker-host check"
                 raise NoTokenError(f"no server has made a join token; for the reason, run: {remedy}")
@@ -105,9 +110,15 @@ def invited(hosts: Hosts, servers: Hosts, say: Callable[[str], None]) -> Iterato
         yield {name: with_instructions(data, invitations[needs[name]]) for name, data in hosts.items()}
 
 
+def _make_token(role: str) -> str | None:
+    """Return a new join token, which is a secret; None if the current host cannot make one."""
+    lines = ask_script("token.sh", "--ttl", TOKEN_TTL, *(["--server"] if role == "server" else []))
+    return lines[-1] if lines else None
+
+
 def revoke(servers: Hosts, token: str, say: Callable[[str], None]) -> None:
     """Revoke a join token, or say that it stays valid."""
-    if not first_answer(servers, RevokedToken, silent, stdin=f"\n{token}\n"):
+    if not first_answer(servers, lambda: request("revoke", key=token).state == "revoked" or None):
         login = as_root_on(*next(iter(servers.items())))
         say(f"a join token could not be revoked, and expires in {TOKEN_TTL}")
         say(f"  to see it, run: {login} consul-docker-host token --list")

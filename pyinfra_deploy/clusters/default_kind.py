@@ -3,16 +3,17 @@
 from collections.abc import Mapping
 from typing import Any
 
-from pyinfra.api.host import Host
-
-from pyinfra_deploy.clusters.new_key import sign_of
-from pyinfra_deploy.facts import HostSettings
+from pyinfra_deploy.clusters.new_key import find_sign, read_settings
+from pyinfra_deploy.facts import (
+    observe,
+)
 from pyinfra_deploy.inventory.data import DECIDED, JOIN_TOKENS, OPEN_GOSSIP, SECURE, Hosts
 from pyinfra_deploy.inventory.instructions import instructions_in
 from pyinfra_deploy.planning.waves import by_datacenter
-from pyinfra_deploy.ssh.session import Session, ask, names_of, silent
-from pyinfra_deploy.steps.cluster import HostMember
-lazy from host_program.settings import parser
+from pyinfra_deploy.ssh.session import (
+    ask,
+    names_of,
+)
 
 _DESCRIBING_KEYS = ("cdh_join", OPEN_GOSSIP, *DECIDED, *JOIN_TOKENS)
 _DESCRIBING_SETTINGS = ("RETRY_JOIN", *DECIDED.values())
@@ -42,22 +43,20 @@ def _is_new_or_secure(group: Hosts) -> bool:
     # In a running cluster the servers' answers suffice, and a large fleet is not asked at each deploy.
     for role in ("server", "client"):
         chosen = {name: group[name] for name in names_of(group, role)}
-        answers, _ = ask(chosen, _is_secure, silent) if chosen else ({}, ())
+        answers, _ = ask(chosen, _is_secure)
         if found := [each for each in answers.values() if each is not None]:
             return any(found)
     return True
 
 
-def _is_secure(opened: Session, host: Host) -> bool | None:
+def _is_secure() -> bool | None:
     """Return whether a host's cluster is one of `init` and `join`; None if the host has no cluster."""
-    member = opened.fact(host, HostMember)
-    if member and member.cluster:
+    if observe().member.cluster:
         return True
-    lines = map(parser.parse_line, opened.fact(host, HostSettings).splitlines())
-    settings = {line.key: line.value for line in lines}
+    settings = read_settings()
     is_configured = (
         settings.get("ROLE") == "server"
         or settings.get("OPEN_GOSSIP") == "yes"
         or any(map(settings.get, _DESCRIBING_SETTINGS))
     )
-    return False if is_configured or sign_of(opened, host) else None
+    return False if is_configured or find_sign() else None

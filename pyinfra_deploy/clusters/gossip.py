@@ -1,15 +1,20 @@
-"""Install a new gossip key in a running cluster before the first host gets it; refuse a change that would divide it."""
+"""Install a new gossip key in a running cluster before the first host gets it; refuse a change that would divide it.
+
+A restarted agent has only the key of its file, and agents with different keys cannot communicate. A keyring with both
+keys that sends with the new one can communicate with all agents.
+"""
 
 import os
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 
-from pyinfra_deploy.clusters.lock import TOKEN
-from pyinfra_deploy.inventory.data import Hosts, has_membership, secret_text
+from pyinfra_deploy.clusters.lock import TOKEN, request_as_operator
+from pyinfra_deploy.inventory.data import Hosts, has_membership, secret_target, secret_text
 from pyinfra_deploy.outcome import DeployStoppedError
 from pyinfra_deploy.planning.waves import by_datacenter
+from pyinfra_deploy.remote.agent import Reply
 from pyinfra_deploy.ssh.session import Tell, first_answer
-from pyinfra_deploy.steps.gossip import ChangedGossipKey, GossipKey
 
 # To turn encryption on or off, Consul's own procedure has phases in which all members accept both kinds of messages:
 # https://developer.hashicorp.com/consul/docs/secure/encryption/gossip/existing
@@ -57,12 +62,19 @@ def key_mistakes(hosts: Hosts) -> list[str]:
     return mistakes
 
 
+def _send(key: str, action: str, *arguments: str) -> Reply | None:
+    reply = request_as_operator(action, *arguments, key=key).require_usable()
+    return reply if reply.state else None
+
+
 def change_keys(hosts: Hosts, *, dry: bool, tell: Tell, say: Callable[[str], None]) -> None:
     """Change the key of each cluster that uses another one; raise DeployStoppedError if no host may be changed."""
     for datacenter, ours in keyed_clusters(hosts).items():
         prefix = f"{datacenter}: " if datacenter else ""
-        stdin = f"{os.environ.get(TOKEN, '')}\n{key_of(ours)}\n"
-        state = first_answer(ours, GossipKey, tell, stdin=stdin)
+        compared = first_answer(
+            ours, partial(_send, key_of(ours), "gossip-look", secret_target("cdh_gossip_key")), tell
+        )
+        state = compared.state if compared else ""
         if state in DIVIDING:
             raise DeployStoppedError(f"{prefix}{DIVIDING[state]}")
         if state != "other":
@@ -70,9 +82,9 @@ def change_keys(hosts: Hosts, *, dry: bool, tell: Tell, say: Callable[[str], Non
         if dry:
             say(f"{prefix}the cluster's gossip key would be changed first, on all members")
             continue
-        refused = first_answer(ours, ChangedGossipKey, tell, stdin=stdin)
-        if refused != "":
-            reason = refused or "no host answered"
+        changed = first_answer(ours, partial(_send, key_of(ours), "gossip-change"), tell)
+        if changed is None or changed.state != "changed":
+            reason = changed.text if changed else "no host answered"
             remedy = f'{TOKEN} in the environment may name a token with keyring = "write"'
             if "nodes reported success" in reason:
                 remedy = "repeat the deploy when every member answers; consul members lists them"

@@ -1,32 +1,39 @@
-"""Prevent concurrent deploys to a cluster by a lock in the KV store of each datacenter in the inventory."""
+"""Prevent concurrent deploys to a cluster by a lock: a key in the KV store of each datacenter in the inventory.
+
+The session that holds the key is on the leader's node and has no health check, so a restart of an agent rarely ends it.
+It ends when the lock is released, or by its TTL if the deploy's machine has crashed.
+"""
 
 import getpass
+import json
 import os
+import re
 import socket
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
-from typing import Any
+from http import HTTPStatus
 
 from consul_docker_host.core.errors import BuildError
 from pyinfra_deploy.inventory.data import Hosts
 from pyinfra_deploy.outcome import DeployStoppedError
 from pyinfra_deploy.planning.waves import by_datacenter
+from pyinfra_deploy.remote.agent import Reply, request
+from pyinfra_deploy.remote.repository import NAME
+from pyinfra_deploy.remote.script import one_line
 from pyinfra_deploy.ssh.advice import as_root_on
-from pyinfra_deploy.ssh.session import Tell, first_answer, names_of
-from pyinfra_deploy.steps.lock import (
-    KEY,
-    AcquiredLock,
-    Answer,
-    ForgottenLock,
-    RenewedLock,
-    ReturnedLock,
-    holder_of,
-    holder_text,
-    is_dead,
+from pyinfra_deploy.ssh.session import (
+    Tell,
+    first_answer,
+    names_of,
 )
 
+KEY = f"{NAME}/deploy"
+_NAME = f"{NAME} deploy"
+# The TTL is the limit for one host, because the lock is renewed between waves.
+SECONDS = 1800
+SESSION = re.compile("[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 # The operator's own token, for agents' tokens that may not write the key; Consul's own programs read the same variable.
 TOKEN = "CONSUL_HTTP_TOKEN"  # noqa: S105 - the name of a variable
 # In these variables, GitHub, GitLab and Jenkins name the person who has started a pipeline.
@@ -39,6 +46,71 @@ def deployer() -> str:
     return f"{person}@{socket.gethostname()}"
 
 
+def holder_text(who: str, since: str, action: str, process: int = 0) -> str:
+    """Return the value of the key, which describes the holder to a second deploy; ``process`` is its ID there."""
+    return json.dumps({"who": who, "since": since, "action": action, "process": process})
+
+
+def is_dead(text: str, who: str) -> bool:
+    """Return whether a holder is a deploy of the same user on this machine that runs no more."""
+    try:
+        holder = json.loads(text)
+        if holder["who"] != who or not int(holder["process"]):
+            return False
+        os.kill(int(holder["process"]), 0)
+    except ProcessLookupError:
+        return True
+    except OSError, ValueError, KeyError, TypeError, OverflowError:
+        return False
+    return False
+
+
+def holder_of(text: str) -> str:
+    """Return a holder for people, also one that another program wrote."""
+    try:
+        holder = json.loads(text)
+        # Any container in the cluster may write this key, and JSON can hide control characters.
+        return one_line(f"{holder['who']} since {holder['since']} ({holder['action']})")
+    except ValueError, KeyError, TypeError:
+        return text or "somebody"
+
+
+def request_as_operator(action: str, *arguments: str, key: str = "") -> Reply:
+    """Send an action to the current host's agent, with the operator's token if there is one."""
+    return request(action, *arguments, token=os.environ.get(TOKEN, "").strip(), key=key)
+
+
+def _acquire(holder: str) -> Reply | None:
+    """Return ``held`` with the session's ID, ``taken`` with its holder, or ``refused``; None without a cluster.
+
+    The state is ``foreign`` if a program that is not a deploy holds the key.
+    """
+    return _verify_session(request_as_operator("lock", KEY, _NAME, str(SECONDS), holder).require_usable())
+
+
+def _renew(holder: str, session: str) -> Reply | None:
+    """Renew the session, or acquire the lock with a new one. After an unusable host, the next one may answer."""
+    reply = request_as_operator("renew", KEY, _NAME, str(SECONDS), holder, session)
+    return None if reply.state == "unusable" else _verify_session(reply)
+
+
+def _verify_session(reply: Reply) -> Reply | None:
+    """Return a reply that has a state; its session must be a UUID, because it is passed on to other hosts."""
+    if reply.state == "held" and not SESSION.fullmatch(reply.text):
+        return Reply(state="refused", text="the ID of the session is not a UUID")
+    return reply if reply.state else None
+
+
+def _forget(holder: str) -> Reply:
+    """End the lock that has this value."""
+    return request_as_operator("forget", KEY, _NAME, holder)
+
+
+def _release(session: str) -> bool | None:
+    """Destroy the session, which deletes the key; return None if the host's agent could not."""
+    return request_as_operator("destroy", session).value == HTTPStatus.OK or None
+
+
 @dataclass(kw_only=True)
 class DeployLock:
     """The locks of this deploy: a session for each datacenter, and the hosts that can be asked about it."""
@@ -49,10 +121,9 @@ class DeployLock:
     holder: str = ""
     held: dict[str, str] = field(default_factory=dict)
 
-    def question(self, datacenter: str, fact: type[Any], **arguments: str) -> Any:
+    def _ask[T](self, datacenter: str, question: Callable[..., T | None], *arguments: str) -> T | None:
         """Return the answer of the datacenter's first usable host; None if there is none."""
-        token = os.environ.get(TOKEN, "") + "\n"
-        return first_answer(by_datacenter(self.hosts)[datacenter], fact, self.tell, stdin=token, **arguments)
+        return first_answer(by_datacenter(self.hosts)[datacenter], lambda: question(*arguments), self.tell)
 
     def acquire(self, action: str) -> None:
         """Take the lock of every datacenter; if another deploy holds one, raise BuildError with the holder."""
@@ -62,20 +133,20 @@ class DeployLock:
         for datacenter in by_datacenter(self.hosts):
             prefix = f"{datacenter}: " if datacenter else ""
             try:
-                answer: Answer | None = self.question(datacenter, AcquiredLock, who=self.holder)
+                answer = self._ask(datacenter, _acquire, self.holder)
                 if answer and answer.state == "taken" and is_dead(answer.text, who):
                     # A deploy that was killed could not return its lock, and its owner comes to repair the fleet.
-                    self.question(datacenter, ForgottenLock, value=answer.text)
-                    answer = self.question(datacenter, AcquiredLock, who=self.holder)
+                    self._ask(datacenter, _forget, answer.text)
+                    answer = self._ask(datacenter, _acquire, self.holder)
             except KeyboardInterrupt:
                 # The host may have taken the lock, and its answer with the session's ID has not arrived.
-                self.question(datacenter, ForgottenLock, value=self.holder)
+                self._ask(datacenter, _forget, self.holder)
                 raise
             except BuildError as error:
                 if action != "remove":
                     raise
                 # A removal must also work on hosts whose package is broken.
-                answer = Answer(state="refused", text=error.message)
+                answer = Reply(state="refused", text=error.message)
             if answer is None:
                 continue  # without a cluster concurrent deploys cannot disturb it
             if answer.state == "held":
@@ -104,7 +175,7 @@ class DeployLock:
     def renew(self) -> None:
         """Renew the locks; raise DeployStoppedError if one is lost."""
         for datacenter, session in self.held.items():
-            answer = self.question(datacenter, RenewedLock, who=self.holder, session=session)
+            answer = self._ask(datacenter, _renew, self.holder, session)
             if answer is None or answer.state == "refused":
                 continue  # it is unknown whether the lock is held, and a fleet is not left half changed for that
             if answer.state != "held":
@@ -115,7 +186,7 @@ class DeployLock:
     def give_back(self) -> None:
         """Release the locks."""
         for datacenter, session in self.held.items():
-            if not self.question(datacenter, ReturnedLock, session=session):
+            if not self._ask(datacenter, _release, session):
                 self.say(f"the lock could not be released; run: {self.unlocking(datacenter)}")
         self.held.clear()
 

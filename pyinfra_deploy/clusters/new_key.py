@@ -11,16 +11,13 @@ from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
 from typing import Any
 
-from pyinfra.api.host import Host
-
-from pyinfra_deploy.facts import HostSettings
+from pyinfra_deploy.facts import observe
 from pyinfra_deploy.inventory.data import OPEN_GOSSIP, Hosts, has_membership
 from pyinfra_deploy.inventory.instructions import instructions_in
 from pyinfra_deploy.outcome import DeployStoppedError
 from pyinfra_deploy.planning.waves import by_datacenter
-from pyinfra_deploy.remote.script import UnusableHostError
-from pyinfra_deploy.ssh.session import Session, Tell, ask, names_of
-from pyinfra_deploy.steps.gossip import ConsulSigns, Membership
+from pyinfra_deploy.remote.agent import request
+from pyinfra_deploy.ssh.session import Tell, ask, names_of
 lazy from host_program.settings import parser
 
 FOLDER = "gossip-keys"
@@ -99,16 +96,20 @@ def new_without_key(hosts: Hosts, tell: Tell) -> list[str]:
         return bool(has_cluster) and lacks_key([data]) and not (project and project.decides_gossip)
 
     chosen = {name: data for name, data in hosts.items() if is_undecided(data)}
-    answers, _ = ask(chosen, _is_new, tell) if chosen else ({}, ())
+    answers, _ = ask(chosen, _is_new, tell)
     return [name for name, is_new in answers.items() if is_new]
 
 
-def _is_new(opened: Session, host: Host) -> bool:
+def read_settings() -> dict[str, str]:
+    """Return the values in the current host's settings file."""
+    return {line.key: line.value for line in map(parser.parse_line, observe().settings.splitlines())}
+
+
+def _is_new() -> bool:
     """Return whether a host has no cluster, and no settings by which it has one or may get one."""
-    lines = map(parser.parse_line, opened.fact(host, HostSettings).splitlines())
-    settings = {line.key: line.value for line in lines}
+    settings = read_settings()
     is_decided = settings.get("GOSSIP_KEY_FILE") or settings.get("OPEN_GOSSIP") == "yes"
-    return not (is_decided or settings.get("RETRY_JOIN") or sign_of(opened, host))
+    return not (is_decided or settings.get("RETRY_JOIN") or find_sign())
 
 
 def why_none(hosts: Hosts, servers: Iterable[str], tell: Tell) -> str:
@@ -118,7 +119,7 @@ def why_none(hosts: Hosts, servers: Iterable[str], tell: Tell) -> str:
     # In a running cluster the servers' answers suffice, and a large fleet is not asked at each deploy.
     for role in ("server", "client"):
         chosen = {name: hosts[name] for name in names_of(hosts, role)}
-        answers, faults = ask(chosen, sign_of, tell) if chosen else ({}, ())
+        answers, faults = ask(chosen, find_sign, tell)
         if role == "server" and faults:
             return f"server {faults[0].host} does not answer, and may have a cluster"
         for name, sign in answers.items():
@@ -127,18 +128,13 @@ def why_none(hosts: Hosts, servers: Iterable[str], tell: Tell) -> str:
     return ""
 
 
-def sign_of(opened: Session, host: Host) -> str:
-    """Return the sign that a host belongs to a cluster, or may; empty if it does not.
+def find_sign() -> str:
+    """Return the sign that the current host belongs to a cluster, or may; empty if it does not.
 
     A baked image runs an agent that waits for its servers, so an agent that is alone does not count.
     """
-    signs: list[str] = opened.fact(host, ConsulSigns)
-    if not signs:
-        return ""
-    try:
-        return "" if opened.fact(host, Membership) == "alone" else signs[0]
-    except UnusableHostError:
-        return signs[0]
+    signs = observe().signs
+    return signs[0] if signs and request("membership").state != "alone" else ""
 
 
 def write_key(path: Path) -> None:

@@ -3,19 +3,21 @@
 The cluster keeps the state of a rotation, so a run that has stopped is resumed by the next one.
 """
 
-import json
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
+from pyinfra.context import host
+
 from pyinfra_deploy.clusters.cluster import NoTokenError, entry_for, invited, members_of
-from pyinfra_deploy.facts import Api
 from pyinfra_deploy.inventory.data import Hosts
 from pyinfra_deploy.inventory.instructions import Entry, Instructions, instructions_in, with_instructions
 from pyinfra_deploy.outcome import DeployStoppedError
 from pyinfra_deploy.planning.waves import by_datacenter
-from pyinfra_deploy.ssh.session import Tell, ask, first_answer, names_of, silent
-from pyinfra_deploy.steps.cluster import CommandResult
+from pyinfra_deploy.remote.agent import read_api
+from pyinfra_deploy.remote.questions import ask_script
+from pyinfra_deploy.remote.script import printable
+from pyinfra_deploy.ssh.session import Tell, ask, first_answer, names_of
 
 NAMING_KEYS = ("ssh_hostname", "cdh_node_name", "cdh_host_ip")
 
@@ -68,7 +70,7 @@ class Rotation:
         """Stop if the inventory has a node that is to be expelled, because ssh would give it the new secrets."""
         if not self.expel:
             return
-        members = json.loads(first_answer(server, Api, silent, stdin="", path="agent/members") or "[]")
+        members = first_answer(server, lambda: read_api("agent/members")[0])
         if not members:
             reason = f"{next(iter(server))} does not list the cluster's members; run consul-docker-host check there"
             raise DeployStoppedError(f"nothing is changed, because {reason}")
@@ -110,13 +112,16 @@ class Rotation:
     ) -> dict[str, tuple[bool, list[str]]]:
         """Run the host's command on all these hosts, and return its success and its lines for each."""
 
-        def run(opened: Any, host: Any) -> Any:
+        def run() -> tuple[bool, list[str]] | None:
             self.tell(host.name, step)
-            result = opened.fact(host, CommandResult, _stdin=stdin(hosts[host.name]), words=tuple(words))
+            output = ask_script("outcome.sh", *words, stdin=stdin(hosts[host.name]))
             self.tell(host.name, "")
-            return result
+            if not output:
+                return None
+            *lines, code = map(printable, output)
+            return code == "0", lines or [f"exit code {code}"]
 
-        answers, faults = ask(hosts, run, silent)
+        answers, faults = ask(hosts, run)
         reasons = {each.host: each.reason for each in faults}
         return {name: answers.get(name) or (False, [reasons.get(name) or "gives no answer"]) for name in hosts}
 

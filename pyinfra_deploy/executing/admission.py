@@ -6,22 +6,20 @@ from dataclasses import replace
 from pathlib import Path
 
 from pyinfra.api.exceptions import DeployError
-from pyinfra.api.host import Host
 from pyinfra.context import host as current
 
-from pyinfra_deploy.host import host_data
+from pyinfra_deploy.facts import observe
+from pyinfra_deploy.inventory.current import host_data
 from pyinfra_deploy.inventory.data import FLEET, Hosts, has_membership
 from pyinfra_deploy.planning.foreign import Identities
 from pyinfra_deploy.planning.plan import Refusal
 from pyinfra_deploy.planning.risks import listed
-from pyinfra_deploy.record.history import Identity
-from pyinfra_deploy.remote.comparison import ask_with_next
+from pyinfra_deploy.record.history import Cluster, Identity
 from pyinfra_deploy.reports.closing import command_line
 from pyinfra_deploy.request import Asked
 from pyinfra_deploy.ssh.advice import as_root_on, as_user_on
-from pyinfra_deploy.ssh.session import Session, ask, names_of, silent
-from pyinfra_deploy.steps.identity import identity_questions, read_identity
-from pyinfra_deploy.steps.old_package import TOO_OLD, HasOldPackage, Upgrade, needed_upgrade
+from pyinfra_deploy.ssh.session import ask, names_of
+from pyinfra_deploy.steps.old_package import TOO_OLD, Upgrade, needed_upgrade
 
 _MANUAL = "to move a host or rename a fleet on purpose, follow \"The fleet's name\" in the manual's page on fleets"
 
@@ -88,20 +86,24 @@ class Admission:
     def checking(self, steps: Callable[[], object]) -> None:
         """Add the current host's steps, and check its fleet and cluster if ``refusal`` has not done that.
 
-        The check shares the steps' round trip. So a deploy that changes nothing need not call ``refusal``, and a host
-        that answers late is still checked.
+        The check uses the state that the steps have read. So a deploy that changes nothing need not call ``refusal``,
+        and a host that answers late is still checked.
         """
         identities = self._identities
         if current.name in identities.found:
             steps()
             return
-        with_peers = not has_membership(identities.hosts[current.name])
-        ask_with_next(identity_questions(with_peers=with_peers))
         steps()
-        identities.found[current.name] = read_identity(with_peers=with_peers)
+        identities.found[current.name] = _read_identity(with_peers=not has_membership(identities.hosts[current.name]))
         if line := identities.other_fleet(current.name) or next(iter(identities.other_clusters().values()), ""):
             del identities.found[current.name]
             raise DeployError(f"{line}; check the address in {self._asked.inventory}")
+
+
+def _read_identity(*, with_peers: bool) -> Identity:
+    state = observe("peers") if with_peers else observe()
+    cluster = Cluster() if state.member.is_forming else Cluster(ca=state.member.cluster, peers=state.peers)
+    return Identity(record=state.record, cluster=cluster)
 
 
 def _identities_of(hosts: Hosts) -> tuple[dict[str, Identity], dict[str, Upgrade]]:
@@ -111,16 +113,14 @@ def _identities_of(hosts: Hosts) -> tuple[dict[str, Identity], dict[str, Upgrade
     """
     upgrades: dict[str, Upgrade] = {}
 
-    def question(_opened: Session, host: Host) -> Identity:
-        ask_with_next([(HasOldPackage, {})])
-        identity = read_identity(with_peers=False)
+    def question() -> Identity:
         if upgrade := needed_upgrade(host_data()):
-            upgrades[host.name] = upgrade
-        return identity
+            upgrades[current.name] = upgrade
+        return _read_identity(with_peers=False)
 
-    answers, _ = ask(hosts, question, silent)
+    answers, _ = ask(hosts, question)
     authorities = {each.cluster.ca for each in answers.values()}
     if len(authorities) > 1 or "" in authorities:
         answering = {name: hosts[name] for name in answers}
-        answers, _ = ask(answering, lambda _opened, _host: read_identity(with_peers=True), silent)
+        answers, _ = ask(answering, lambda: _read_identity(with_peers=True))
     return answers, upgrades

@@ -10,20 +10,23 @@ from functools import partial
 from typing import Any
 
 from pyinfra.api.command import StringCommand
-from pyinfra.api.exceptions import DeployError
-from pyinfra.api.host import Host
 from pyinfra.context import host as current
 
-from pyinfra_deploy import operations
 from pyinfra_deploy.clusters.lock import deployer
-from pyinfra_deploy.executing.preparation import package_of_host, send
+from pyinfra_deploy.executing.preparation import send
 from pyinfra_deploy.executing.rollout import Rollout
-from pyinfra_deploy.host import host_data
+from pyinfra_deploy.facts import DATA_ID, RECORD, RELEASES
 from pyinfra_deploy.inventory.content import content_digest
+from pyinfra_deploy.inventory.current import host_data
 from pyinfra_deploy.inventory.data import FLEET, Hosts, package_name, with_defaults
 from pyinfra_deploy.inventory.index import local_packages, package_version
 from pyinfra_deploy.inventory.instructions import instructions_in
 from pyinfra_deploy.observing.new_package import new_package
+from pyinfra_deploy.operations import (
+    digest_of,
+    run_script,
+    writing,
+)
 from pyinfra_deploy.outcome import Outcome, State
 from pyinfra_deploy.planning import revisions
 from pyinfra_deploy.planning.next_record import Attempt, NextRecord, histories_of
@@ -31,8 +34,12 @@ from pyinfra_deploy.planning.replaced_secrets import Memory
 from pyinfra_deploy.record.history import History, Release, Result, entries_of
 from pyinfra_deploy.record.past_secrets import PATH, Past
 from pyinfra_deploy.record.revision import Build, Revision, revision_of
-from pyinfra_deploy.ssh.session import Session, ask, complaint_of, connector_arguments, silent
+from pyinfra_deploy.ssh.session import (
+    ask,
+    run_on_host,
+)
 from pyinfra_deploy.steps import releases
+from pyinfra_deploy.steps.application_secrets import writing_privately
 from pyinfra_deploy.steps.names import APPLY, INSTALL
 
 # By application and host.
@@ -80,33 +87,31 @@ class Recorder:
         """Write the new IDs before any record names them: a holder without its ID looks like a replacement."""
         ids = self._records.ids
         if new := {name: hosts[name] for name in hosts if ids[name] != self._records.histories[name].data_id}:
-            self._on_hosts(new, lambda opened, host: _write_text(opened, host, releases.DATA_ID, ids[host.name]))
+            self._on_hosts(new, lambda: _write_text(DATA_ID, ids[current.name]))
 
-    def _note_begin(self, rollout: Rollout, opened: Session, host: Host) -> None:
-        history = self._records.histories[host.name]
-        self._write_record(opened, host, history)
-        has_served = any(_has_served(host.name, history, attempt) for attempt, _ in self._begun)
-        if INSTALL in rollout.fleet.steps(host.name):
+    def _note_begin(self, rollout: Rollout) -> None:
+        history = self._records.histories[current.name]
+        self._write_record(history)
+        has_served = any(_has_served(current.name, history, attempt) for attempt, _ in self._begun)
+        if INSTALL in rollout.fleet.steps(current.name):
             release = self._new_release(history.family)
             if not release.is_same(history.installed):
                 _write_history(
-                    opened,
-                    host,
                     _with_new_entry(history, release, has_served=has_served),
-                    rollout.uploaded.get(host.name),
+                    rollout.uploaded.get(current.name),
                 )
-        elif host.name in rollout.hosts and host.name in self._records.revisions:
-            self._keep_installed(opened, host, history, has_served=has_served)
+        elif current.name in rollout.hosts and current.name in self._records.revisions:
+            self._keep_installed(history, has_served=has_served)
 
-    def _keep_installed(self, opened: Session, host: Host, history: History, *, has_served: bool) -> None:
+    def _keep_installed(self, history: History, *, has_served: bool) -> None:
         """Give the package file to a host that has got this build from apt or an image, so that it can return to it."""
         if history.installed is None or history.own_copy(history.installed):
             return
-        package = package_of_host()
+        package = new_package(host_data(), history.family)
         if package and (release := self._new_release(history.family)).is_same(history.installed):
-            uploaded = send(opened, host, package.path)
-            _write_history(opened, host, _with_new_entry(history, release, has_served=has_served), uploaded)
-            _store(opened, host, StringCommand("rm", "-f", uploaded), "")
+            uploaded = send(package.path)
+            _write_history(_with_new_entry(history, release, has_served=has_served), uploaded)
+            run_on_host(StringCommand("rm", "-f", uploaded), f"{uploaded} cannot be removed")
 
     def _new_release(self, family: str) -> Release:
         """Return the current host's entry for this deploy."""
@@ -153,16 +158,20 @@ class Recorder:
         self._note_former(rollout)
         self._secrets.finish()
 
-    def _note_end(self, outcomes: Mapping[str, Outcome], opened: Session, host: Host, *, has_stopped: bool) -> None:
-        history = releases.read_history(host_data())
-        self._write_record(opened, host, history)
-        state = outcomes[host.name].state if host.name in outcomes else State.OK
+    def _note_end(self, outcomes: Mapping[str, Outcome], *, has_stopped: bool) -> None:
+        history = releases.read_history()
+        self._write_record(history)
+        state = outcomes[current.name].state if current.name in outcomes else State.OK
         # A canary has not served yet: it must not push out a kept package, nor count as served in history.json.
-        if state is State.OK and not has_stopped and not _has_accepted(history, self._records.revisions.get(host.name)):
+        if (
+            state is State.OK
+            and not has_stopped
+            and not _has_accepted(history, self._records.revisions.get(current.name))
+        ):
             return
         entries = _with_outcome(history, self.time, state, has_stopped=has_stopped)
         if history.recorded and entries != history.releases:
-            _write_history(opened, host, releases.pruned(entries, history.installed))
+            _write_history(releases.pruned(entries, history.installed))
 
     def _use(self, found: list[tuple[Attempt, Revision]]) -> None:
         """Make these revisions the ones that the next write stores on their hosts."""
@@ -189,12 +198,12 @@ class Recorder:
         everyone = rollout.all_hosts
         return {name: everyone[name] for name in self._records.hosts_to_write()}
 
-    def _write_record(self, opened: Session, host: Host, history: History) -> None:
-        _write_text(opened, host, releases.RECORD, self._records.of(host.name, history).model_dump_json())
+    def _write_record(self, history: History) -> None:
+        _write_text(RECORD, self._records.of(current.name, history).model_dump_json())
 
-    def _on_hosts(self, hosts: Hosts, work: Callable[[Session, Host], None]) -> None:
+    def _on_hosts(self, hosts: Hosts, work: Callable[[], None]) -> None:
         """Change the record of these hosts, and warn of those on which that fails."""
-        _, faults = ask(hosts, work, silent)
+        _, faults = ask(hosts, work)
         for fault in faults:
             self.say(f"warning: {fault.host}: a rollback will not know of this deploy: {fault.reason}")
 
@@ -236,16 +245,13 @@ class SecretRecord:
         return outcome.state is State.OK and has_applied and "application" not in may_break
 
     def _write(self, files: Files) -> None:
-        def write(opened: Session, host: Host) -> None:
+        def write() -> None:
             for (application, name), past in files.items():
-                if name == host.name:
+                if name == current.name:
                     path, text = PATH.format(application), f"{past.model_dump_json()}\n"
-                    command = operations.run_script("private-write.sh", path, "")
-                    _store(opened, host, command, f"{operations.digest_of(text)}\n{text}", path)
+                    run_on_host(writing_privately(path, text), f"{path} cannot be written")
 
-        if not files:
-            return
-        _, faults = ask({name: self._rollout.hosts[name] for _, name in files}, write, silent)
+        _, faults = ask({name: self._rollout.hosts[name] for _, name in files}, write)
         for fault in faults:
             self._rollout.say(f"warning: {fault.host}: it will not know which secrets were replaced: {fault.reason}")
 
@@ -361,21 +367,13 @@ def _with_outcome(history: History, time: str, state: State, *, has_stopped: boo
     )
 
 
-def _write_history(opened: Session, host: Host, entries: tuple[Release, ...], package: str | None = None) -> None:
+def _write_history(entries: tuple[Release, ...], package: str | None = None) -> None:
     """Replace a host's history.json; ``package`` is the uploaded file of the last entry, which the host is to keep."""
     text = releases.as_text(entries)
     kept = (package, entries[-1].file) if package else ()
-    command = operations.run_script("releases-write.sh", releases.DIRECTORY, operations.digest_of(text), *kept)
-    _store(opened, host, command, text)
+    command = run_script("releases-write.sh", RELEASES, digest_of(text), *kept, _stdin=text)
+    run_on_host(command, f"{RELEASES} cannot be written")
 
 
-def _write_text(opened: Session, host: Host, path: str, line: str) -> None:
-    text = f"{line}\n"
-    _store(opened, host, operations.writing(path, text, mode="0644", owner="root:root"), text)
-
-
-def _store(opened: Session, host: Host, command: StringCommand, text: str, path: str = releases.DIRECTORY) -> None:
-    arguments = connector_arguments(opened.state, host) | {"_stdin": text}
-    is_written, _ = host.run_shell_command(command, **arguments)
-    if not is_written:
-        raise DeployError(complaint_of(host) or f"{path} cannot be written")
+def _write_text(path: str, line: str) -> None:
+    run_on_host(writing(path, f"{line}\n", mode="0644", owner="root:root"), f"{path} cannot be written")

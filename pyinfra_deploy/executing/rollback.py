@@ -7,22 +7,21 @@ from dataclasses import dataclass, field, replace
 from functools import partial
 from typing import Any
 
-from pyinfra.api.host import Host
 from pyinfra.context import host as current
 
 from consul_docker_host.core.invocation import command
 from consul_docker_host.settings.secret_owners import ENV_FILE
 from pyinfra_deploy.executing.rollback_steps import deployed_selection
 from pyinfra_deploy.executing.rollout import Rollout
-from pyinfra_deploy.facts import HostSettings, UnsetVariables
-from pyinfra_deploy.host import host_data
+from pyinfra_deploy.facts import Extra, observe
 from pyinfra_deploy.inventory.data import APPLICATIONS, Hosts
 from pyinfra_deploy.inventory.index import withheld
 from pyinfra_deploy.inventory.instructions import Instructions, instructions_in, with_instructions
+from pyinfra_deploy.observing.comparison import Comparison, chosen_applications
 from pyinfra_deploy.observing.host_removals import with_rollback_removals
-from pyinfra_deploy.observing.host_state import HostState, chosen_applications
 from pyinfra_deploy.observing.kept_package import add_kept_packages
 from pyinfra_deploy.observing.new_package import NewPackage
+from pyinfra_deploy.observing.observation import plan_extras
 from pyinfra_deploy.outcome import NOT_KEPT, DeployStoppedError, Outcome, State
 from pyinfra_deploy.planning.hosts import Observed, PackageChange
 from pyinfra_deploy.planning.plan import Plan
@@ -40,9 +39,9 @@ from pyinfra_deploy.planning.rollback_goal import (
 )
 from pyinfra_deploy.planning.way_back import WayBack
 from pyinfra_deploy.record.history import History, Release
-from pyinfra_deploy.remote.comparison import ask_with_next, known
-from pyinfra_deploy.remote.plan_facts import StoredApplications
-from pyinfra_deploy.ssh.session import Session, ask, silent
+from pyinfra_deploy.ssh.session import (
+    ask,
+)
 from pyinfra_deploy.steps import application_secrets
 from pyinfra_deploy.steps.applications import note_states
 from pyinfra_deploy.steps.releases import read_history
@@ -97,14 +96,9 @@ class Rollback(Rollout):
 
     def _read_records(self) -> tuple[Outcome, ...]:
         """Read the histories and settings, also outside of --limit; return the faults of hosts that give no answer."""
-
-        def question(_opened: Session, _host: Host) -> tuple[History, str]:
-            ask_with_next([(HostSettings, {})])
-            return read_history(host_data()), known(HostSettings)
-
         self.tell("", "read which packages the hosts have kept")
         everyone = self.all_hosts
-        answers, faults = ask(everyone, question, silent)
+        answers, faults = ask(everyone, lambda: (read_history(), observe().settings))
         for name in (each for each in everyone if each in answers):
             self.histories[name], self._settings[name] = answers[name]
         return faults
@@ -212,14 +206,18 @@ class Rollback(Rollout):
         if others and goal is self._goals[-1]:
             yield f"  the package of {listed(others)} stays; to roll it back, name its hosts with --limit"
 
+    def extras(self) -> tuple[Extra, ...]:
+        """Return what the steps of a rollback and its plan need of the current host."""
+        return "unapplied", *plan_extras()
+
     def read_state(self) -> Observed:
         """Return the current host's state, and what its kept package and its former applications would change."""
         told = instructions_in(current.data.dict())
-        state = HostState(is_chosen=False, package=told.kept_package)
+        state = Comparison(is_chosen=False, package=told.kept_package)
         history = self.histories[current.name]
         seen = replace(state.as_found(), applications=tuple(state.stored.started))
         if wanted := told.release:
-            selection = application_secrets.selection({APPLICATIONS: ""}, known(HostSettings))
+            selection = application_secrets.selection({APPLICATIONS: ""}, observe().settings)
             seen = with_return_to(seen, history.current, wanted, selection, is_settled=state.is_settled())
         files = state.changed_files()
         if files is not None:
@@ -274,17 +272,17 @@ def _run_unnamed(hosts: Hosts, shipped: Iterable[str], kept: NewPackage | None) 
     Without the former build's ``kept`` package, the installed one tells which applications keep data.
     """
 
-    def question(_opened: Session, _host: Host) -> str:
-        stored = known(StoredApplications, _stdin="{}")
+    def question() -> str:
+        stored = observe("applications").applications
         left_out = withheld(kept.index if kept else stored.index, stored.present)
         return " ".join(name for name in shipped if name not in left_out)
 
-    return ask(hosts, question, silent)[0] if hosts else {}
+    return ask(hosts, question)[0]
 
 
 def _unset_variables(application: str, required: tuple[str, ...]) -> Iterator[str]:
     path = ENV_FILE.format(application)
-    if unset := required and known(UnsetVariables, path=path, names=required):
+    if unset := application_secrets.find_unset_variables(path, required):
         yield f"the former version of {application} needs {', '.join(unset)}, which {path} lacks"
 
 

@@ -14,13 +14,22 @@ from pyinfra_deploy.clusters import missed_rotation
 from pyinfra_deploy.clusters.cluster import NoTokenError, invited
 from pyinfra_deploy.executing.preparation import prepare_hosts
 from pyinfra_deploy.executing.set_up import find_extra_packages, install_programs
+from pyinfra_deploy.facts import Extra
+from pyinfra_deploy.host import extras_of
+from pyinfra_deploy.inventory.current import host_data
 from pyinfra_deploy.inventory.data import APPLICATIONS, Hosts
 from pyinfra_deploy.inventory.instructions import Instructions, with_instructions
+from pyinfra_deploy.observing.comparison import Comparison
 from pyinfra_deploy.observing.host_removals import with_deploy_removals
-from pyinfra_deploy.observing.host_state import HostState
 from pyinfra_deploy.observing.members import inventory_warnings
-from pyinfra_deploy.observing.observation import Observer, has_other_package, with_catalog, with_other_hosts
-from pyinfra_deploy.observing.server_watch import ServerWatch, view_of
+from pyinfra_deploy.observing.observation import (
+    Observer,
+    has_other_package,
+    plan_extras,
+    with_catalog,
+    with_other_hosts,
+)
+from pyinfra_deploy.observing.server_watch import ServerWatch, read_view
 from pyinfra_deploy.observing.witness import confirmed
 from pyinfra_deploy.outcome import DeployStoppedError, Outcome, State, bad_names
 from pyinfra_deploy.planning import drift
@@ -32,18 +41,24 @@ from pyinfra_deploy.planning.placement import names_on
 from pyinfra_deploy.planning.plan import Plan, fallback_of, make_plan, set_up_refusal
 from pyinfra_deploy.planning.quorum import View
 from pyinfra_deploy.planning.removal_plan import plan_with_risks, to_observe
-from pyinfra_deploy.planning.risks import Risk, Verdict, last_instances, removable_packages
+from pyinfra_deploy.planning.risks import Verdict, last_instances, removable_packages
 from pyinfra_deploy.planning.schedule import Kind, Wave, after, count_of, removal_waves, waves_of
 from pyinfra_deploy.planning.waves import is_sound
 from pyinfra_deploy.reports.plan_report import plan_lines, risk_lines
-from pyinfra_deploy.ssh.session import Tell, ask, node_of, run_steps, silent
-from pyinfra_deploy.steps.applications import sparing
+from pyinfra_deploy.ssh.session import (
+    Tell,
+    ask,
+    node_of,
+    run_steps,
+    silent,
+)
+from pyinfra_deploy.steps.health import sparing
 from pyinfra_deploy.steps.names import APPLY, INSTALL, JOIN
 
 QUORUM_SECONDS = 90.0
 # For so long the servers' views are as good as new ones, unless a host has been changed.
 FRESH_SECONDS = 5.0
-FIRST = "the first host"
+AT_START = "before the first host"
 
 
 @dataclass(kw_only=True)
@@ -92,7 +107,7 @@ class Rollout:
     def run(self) -> None:
         """Deploy to all hosts, or stop with a reason."""
         try:
-            with stopping_before(FIRST):
+            with stopping(AT_START):
                 self.prepare()
             self.compare()
             self.observe_cluster()
@@ -101,7 +116,7 @@ class Rollout:
             if not self.dry:
                 self._set_up_hosts()
                 self.prepare_hosts()
-                with stopping_before(FIRST):
+                with stopping(AT_START):
                     self.begin()
                 self.run_waves()
         except DeployStoppedError as halt:
@@ -144,16 +159,20 @@ class Rollout:
     def observe(self, names: Sequence[str]) -> dict[str, Observed]:
         """Return the state of these hosts, and how each differs from the inventory; change none."""
         self.tell("", "compare all hosts with the inventory")
-        observer = Observer(self.steps, self.read_state)
+        observer = Observer(self.steps, self.extras, self.read_state)
         hosts = {name: self.hosts[name] for name in names}
         outcomes = run_steps(hosts, observer.steps, dry=True, tell=silent, checks=self.checks)
         self.tell("", "")
         marked = outcomes if self.is_removal else missed_rotation.mark_hosts(outcomes, self.checks, self.all_hosts)
         return {outcome.host: observer.observed(outcome) for outcome in marked}
 
+    def extras(self) -> tuple[Extra, ...]:
+        """Return what the steps and the plan need of the current host, so that one call reads all of it."""
+        return () if self.is_removal else (*extras_of(host_data()), *plan_extras())
+
     def read_state(self) -> Observed:
         """Return the state of the host whose steps have just been compared."""
-        state = HostState(is_chosen=True)
+        state = Comparison(is_chosen=True)
         return with_deploy_removals(state.with_changes(), state)
 
     def compare(self) -> None:
@@ -206,7 +225,8 @@ class Rollout:
             self.say(line)
         if self.plan.refusal:
             raise DeployStoppedError(self.plan.refusal.reason)
-        halt_before(FIRST, not_allowed(self.plan.with_verdict(Verdict.REFUSED)))
+        with stopping(AT_START):
+            require_allowed(self.plan)
         # Otherwise the last lines follow at once, and have them.
         if self.is_removal or (self.pending and not self.dry):
             for line in warning_lines(self.plan.warnings):
@@ -235,8 +255,9 @@ class Rollout:
             version = self.fleet.observed[fault.host].compared.before
             self.done[fault.host] = replace(fault, before=version, after=version)
             self.fleet = self.fleet.with_failed(fault)
-        halt_before(FIRST, "\n".join(prepared.missing_images()))
-        halt_before(FIRST, bad_names([each for each in prepared.faults if self.fleet.targets[each.host].is_server]))
+        servers = [each for each in prepared.faults if self.fleet.targets[each.host].is_server]
+        if reason := "\n".join(prepared.missing_images()) or bad_names(servers):
+            raise DeployStoppedError(f"stopped {AT_START}: {reason}")
         if prepared.faults:
             self.plan_again()
 
@@ -245,7 +266,7 @@ class Rollout:
         while self.pending:
             self.await_quorums()
             wave = self.pending[0]
-            outcomes = self.wave(list(wave.hosts), wave.title)
+            outcomes = self.run_wave(list(wave.hosts), wave.title)
             del self.pending[0]
             self.judge(wave, outcomes)
 
@@ -258,15 +279,14 @@ class Rollout:
         while checked != self.pending[0]:
             checked = self.pending[0]
             before = leaders_of(self.fleet), self.fleet.down_servers()
-            with self._servers() as watch:
-                reason = watch.await_turn(checked, [name for name, outcome in self.done.items() if outcome.changed])
-            halt_before(checked.name, reason)
+            with stopping(f"before {checked.name}"), self._servers() as watch:
+                watch.await_turn(checked, [name for name, outcome in self.done.items() if outcome.changed])
             if before != (leaders_of(self.fleet), self.fleet.down_servers()):
                 self.plan_again()
 
-    def wave(self, names: Sequence[str], title: str) -> list[Outcome]:
+    def run_wave(self, names: Sequence[str], title: str) -> list[Outcome]:
         """Deploy to these hosts in parallel."""
-        with stopping_before(title):
+        with stopping(f"before {title}"):
             self.renew_lock()
         self.say(f"== {title}: {', '.join(names[:5])}{' ...' if len(names) > 5 else ''}")
         wanted = {name: self.without_new_applications(name) or self.hosts[name] for name in names}
@@ -343,10 +363,8 @@ class Rollout:
             self.plan_again()
         # The quorum was healthy before a member's turn, and stays so if its agent has not stopped.
         if wave.quorum_after and not (wave.quorums_before and outcomes[0].has_same_agent):
-            with self._servers() as watch:
-                reason = watch.await_voters(wave.quorum_after)
-            if reason:
-                raise DeployStoppedError(f"stopped after the servers: {reason}")
+            with stopping("after the servers"), self._servers() as watch:
+                watch.await_voters(wave.quorum_after)
 
     def _note_down_servers(self, failed: Sequence[Outcome]) -> None:
         """Note for the last lines which servers are down after a wave, and how to go on if the wave has met one."""
@@ -392,7 +410,8 @@ class Rollout:
         self.plan = replace(self.plan, risks={**self.plan.risks, **risks})
         for line in risk_lines(risks, Verdict.WARNING, Verdict.ALLOWED):
             self.say(line)
-        halt_before("the next wave", not_allowed(self.plan.with_verdict(Verdict.REFUSED)))
+        with stopping("before the next wave"):
+            require_allowed(self.plan)
 
     @contextmanager
     def _servers(self) -> Iterator[ServerWatch]:
@@ -401,15 +420,17 @@ class Rollout:
         watch = ServerWatch(
             fleet=self.fleet,
             hosts=self.all_hosts,
-            ask=lambda servers: ask(servers, view_of, silent)[0],
+            ask=lambda servers: ask(servers, read_view)[0],
             tell=self.tell,
             seconds=QUORUM_SECONDS,
             fresh=fresh,
         )
-        yield watch
-        self.fleet = watch.fleet
-        if watch.fresh is not fresh:
-            self.note_views(watch.fresh)
+        try:
+            yield watch
+        finally:
+            self.fleet = watch.fleet
+            if watch.fresh is not fresh:
+                self.note_views(watch.fresh)
 
     def note_views(self, views: Mapping[str, View]) -> None:
         """Take these answers as the servers' present views."""
@@ -458,23 +479,18 @@ def _may_spread(fleet: Fleet, failed: Outcome) -> bool:
 
 
 @contextmanager
-def stopping_before(what: str) -> Iterator[None]:
-    """Add to the reason of a stop what it has come before."""
+def stopping(when: str) -> Iterator[None]:
+    """Add to the reason of a stop when it has come."""
     try:
         yield
     except DeployStoppedError as error:
-        raise DeployStoppedError(f"stopped before {what}: {error}") from None
+        raise DeployStoppedError(f"stopped {when}: {error}") from None
 
 
-def halt_before(what: str, reason: str) -> None:
-    """Stop the deploy if there is a reason."""
-    if reason:
-        raise DeployStoppedError(f"stopped before {what}: {reason}")
-
-
-def not_allowed(risks: Sequence[Risk]) -> str:
-    """Return why refused risks stop the deploy; empty if there is none."""
-    return f"the plan has {count_of(len(risks), 'risk')} that you have not allowed" if risks else ""
+def require_allowed(plan: Plan) -> None:
+    """Stop the deploy if its plan has refused risks."""
+    if risks := plan.with_verdict(Verdict.REFUSED):
+        raise DeployStoppedError(f"the plan has {count_of(len(risks), 'risk')} that you have not allowed")
 
 
 def leaders_of(fleet: Fleet) -> set[str]:

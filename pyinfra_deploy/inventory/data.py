@@ -11,6 +11,7 @@ from typing import Any
 
 from consul_docker_host.core.invocation import command
 from consul_docker_host.core.workspace import ROOT
+from consul_docker_host.settings.secret_owners import ENV_FILE
 from host_program.health import items
 from pyinfra_deploy.inventory.instructions import instructions_in
 from pyinfra_deploy.inventory.project import Project, read_project
@@ -188,6 +189,12 @@ def kept_secrets(data: Mapping[str, Any]) -> tuple[str, ...]:
 def secret_target(name: str) -> str:
     """Return the path of a secret on the host."""
     return f"{SECRETS_FOLDER}/{name.removeprefix(PREFIX)}"
+
+
+def private_files_of(data: Mapping[str, Any]) -> dict[str, str]:
+    """Return the local file for each path on the host that has a secret of an application."""
+    files = {ENV_FILE.format(name): source for name, source in dict(data[APPLICATION_SECRETS] or ()).items()}
+    return {path: str(source) for path, source in (files | dict(data[SECRET_FILES] or ())).items()}
 
 
 def secret_text(path: Path) -> str:

@@ -5,9 +5,9 @@ from collections.abc import Iterator, Mapping
 from consul_docker_host.compose.needs import as_started
 from consul_docker_host.compose.ports import resolved_services
 from consul_docker_host.compose.project import Project
+from pyinfra_deploy.facts import Stored
 from pyinfra_deploy.observing.new_package import NewPackage
 from pyinfra_deploy.planning.hosts import ClosedPort
-from pyinfra_deploy.remote.plan_facts import Stored
 from pyinfra_deploy.remote.repository import NAME
 lazy from host_program.firewall import private_ports
 

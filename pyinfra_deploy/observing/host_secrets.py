@@ -7,19 +7,23 @@ from pathlib import Path
 from typing import Any
 
 from consul_docker_host.settings.secret_owners import ENV_FILE
-from pyinfra_deploy import operations
+from pyinfra_deploy.facts import Stored
 from pyinfra_deploy.inventory.data import APPLICATION_SECRETS, SECRET_FILES, secret_text
+from pyinfra_deploy.operations import digest_of
 from pyinfra_deploy.planning.hosts import Observed
 from pyinfra_deploy.planning.secret_values import VARIABLES, Secrets, is_file
 from pyinfra_deploy.record.past_secrets import Past, Value, past_in
-from pyinfra_deploy.remote.check_report import FINE
-from pyinfra_deploy.remote.plan_facts import Stored
+from pyinfra_deploy.remote.check_report import (
+    FINE,
+    application_states,
+    outdated_applications,
+)
 
 
 def found_secrets(data: Mapping[str, Any], stored: Stored, check: Mapping[str, Any] | None) -> dict[str, Secrets]:
     """Return the secrets of each application that has or had any on the host."""
-    healthy = {name for name, state in operations.application_states(check).items() if state in FINE}
-    serving = healthy.difference(operations.outdated_applications(check))
+    healthy = {name for name, state in application_states(check).items() if state in FINE}
+    serving = healthy.difference(outdated_applications(check))
     found = {}
     for application, answer in sorted(stored.past.items()):
         sources = _sources(data, application)
@@ -35,6 +39,15 @@ def found_secrets(data: Mapping[str, Any], stored: Stored, check: Mapping[str, A
             sources=sources,
         )
     return found
+
+
+def changed_secrets(stored: Stored, application: str, wanted: Mapping[str, str]) -> list[str]:
+    """Return the variables in which an application's secrets on the host differ from these values."""
+    answer = stored.past.get(application, {"salt": "", "held": {}})
+    held = {name: digest for name, (digest, _) in answer["held"].items() if not is_file(name)}
+    past = Past(salt=answer["salt"])
+    own = {name: past.salted(digest_of(text)) for name, text in wanted.items()}
+    return sorted(name for name in {*held, *own} if held.get(name) != own.get(name))
 
 
 def _sources(data: Mapping[str, Any], application: str) -> dict[str, str]:
@@ -57,7 +70,7 @@ def with_wanted(
         own = result.get(application) or Secrets(stored=Past(salt=secrets.token_hex(16)), sources=sources)
         texts = {name: secret_text(Path(source)) for name, source in sources.items() if is_file(name)}
         texts.update(variables.get(application, {}))
-        wanted = {name: operations.digest_of(text) for name, text in texts.items()}
+        wanted = {name: digest_of(text) for name, text in texts.items()}
         held = {each.name: each.digest for each in own.held}
         other = (name for name, digest in wanted.items() if held.get(name) != own.stored.salted(digest))
         changed = tuple(name for name in other if name in differing or not is_file(name))

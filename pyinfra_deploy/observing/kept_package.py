@@ -5,15 +5,15 @@ import tempfile
 from pathlib import Path
 from typing import Any
 
-from pyinfra.api.host import Host
+from pyinfra.context import ctx_host
 
+from pyinfra_deploy.facts import RELEASES
 from pyinfra_deploy.inventory.content import files_in
 from pyinfra_deploy.inventory.data import Hosts
 from pyinfra_deploy.inventory.instructions import Instructions, with_instructions
 from pyinfra_deploy.observing.new_package import NewPackage
 from pyinfra_deploy.planning.rollback_goal import Goal
-from pyinfra_deploy.ssh.session import TRIES, Session, ask, connector_arguments, silent
-from pyinfra_deploy.steps.releases import DIRECTORY
+from pyinfra_deploy.ssh.session import TRIES, ask, connector_arguments
 
 
 def add_kept_packages(hosts: Hosts, goal: Goal) -> None:
@@ -24,7 +24,7 @@ def add_kept_packages(hosts: Hosts, goal: Goal) -> None:
         if own := history.own_copy(goal.release(history.family)):
             holders.setdefault(own.file, {})[name] = data
     for file, group in holders.items():
-        if package := _downloaded(Path(DIRECTORY, file), group):
+        if package := _downloaded(Path(RELEASES, file), group):
             for data in group.values():
                 data.update(with_instructions(data, Instructions(kept_package=package)))
 
@@ -32,13 +32,14 @@ def add_kept_packages(hosts: Hosts, goal: Goal) -> None:
 def _downloaded(source: Path, hosts: Hosts) -> NewPackage | None:
     """Return the package from the first of these hosts on which it is undamaged."""
 
-    def download(opened: Session, host: Host) -> NewPackage | None:
+    def download() -> NewPackage | None:
+        host = ctx_host.get()
         with tempfile.TemporaryDirectory(prefix="cdh-kept-") as directory:
             copy = Path(directory, source.name)
-            host.get_file(str(source), str(copy), **connector_arguments(opened.state, host))
+            host.get_file(str(source), str(copy), **connector_arguments(host))
             if hashlib.sha256(copy.read_bytes()).hexdigest() != source.stem:
                 return None
             return NewPackage(path=source, files=dict(files_in(copy, source.suffix.removeprefix("."))))
 
-    answers = (ask({name: hosts[name]}, download, silent)[0].get(name) for name in list(hosts)[:TRIES])
+    answers = (ask({name: hosts[name]}, download)[0].get(name) for name in list(hosts)[:TRIES])
     return next(filter(None, answers), None)

@@ -1,21 +1,17 @@
 """Compare the inventory with the members of its clusters, which one host of each datacenter is asked for."""
 
-import json
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 from urllib.parse import quote
 
-from pyinfra.api.host import Host
-
-from pyinfra_deploy.facts import Api
 from pyinfra_deploy.inventory.data import FLEET, Hosts
 from pyinfra_deploy.observing.unlisted import ALIVE, Node, member_warning, unlisted
 from pyinfra_deploy.planning.fleet_warnings import FleetWarning, running_nowhere
 from pyinfra_deploy.planning.hosts import Fleet
-from pyinfra_deploy.remote.comparison import known
+from pyinfra_deploy.remote.agent import read_api
 from pyinfra_deploy.remote.script import one_line
-from pyinfra_deploy.ssh.session import Session, ask, silent
+from pyinfra_deploy.ssh.session import ask
 
 
 def inventory_warnings(fleet: Fleet, everyone: Hosts) -> tuple[FleetWarning, ...]:
@@ -52,15 +48,15 @@ def _unlisted_nodes(fleet: Fleet, hosts: Hosts, asked: str) -> Sequence[Node]:
     """Return the members beyond these hosts; the catalog is read only if there is one."""
     shipped = sorted({name for host in hosts for name in fleet.targets[host].order})
 
-    def question(_opened: Session, _host: Host) -> list[Node]:
-        (members,) = _read(["agent/members"])
+    def question() -> list[Node]:
+        members = read_api("agent/members")[0] or ()
         nodes = sorted(unlisted(fleet, hosts, list(map(_node, members))), key=lambda each: each.name)
-        served = _instances(shipped) if nodes else set()
+        served = read_instances(shipped) if nodes else set()
         return [
             replace(each, applications=tuple(name for name in shipped if (each.name, name) in served)) for each in nodes
         ]
 
-    answers, _ = ask({asked: hosts[asked]}, question, silent)
+    answers, _ = ask({asked: hosts[asked]}, question)
     return tuple(answers.get(asked, ()))
 
 
@@ -74,20 +70,15 @@ def _node(member: Mapping[str, Any]) -> Node:
     )
 
 
-def _instances(applications: Sequence[str]) -> set[tuple[str, str]]:
+def read_instances(applications: Sequence[str]) -> set[tuple[str, str]]:
     """Return the node and the application of each service that the registrar has published."""
     # https://developer.hashicorp.com/consul/api-docs/catalog#filtering-1
     queries = {name: "?filter=" + quote(f'ServiceMeta["docker-project"] == "{name}"') for name in applications}
-    services = _read(f"catalog/services{query}" for query in queries.values())
+    services = read_api(*(f"catalog/services{query}" for query in queries.values()))
     paths = {
         f"catalog/service/{quote(service, safe='')}{queries[name]}": name
         for name, own in zip(queries, services, strict=True)
-        for service in own
+        for service in own or ()
     }
-    answers = zip(paths.values(), _read(paths), strict=True)
-    return {(one_line(each["Node"]), name) for name, instances in answers for each in instances}
-
-
-def _read(paths: Iterable[str]) -> list[Any]:
-    """Return the answers of the current host's agent."""
-    return [json.loads(known(Api, path=path) or "[]") for path in paths]
+    answers = zip(paths.values(), read_api(*paths), strict=True)
+    return {(one_line(each["Node"]), name) for name, instances in answers for each in instances or ()}

@@ -1,14 +1,13 @@
 """Ask the servers for their views during a deploy, and wait until their cluster is ready for the next step."""
 
-import json
 import time
 from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any
 
-from pyinfra_deploy.facts import Api
 from pyinfra_deploy.inventory.data import Hosts
+from pyinfra_deploy.outcome import DeployStoppedError
 from pyinfra_deploy.planning.hosts import Fleet, Names
 from pyinfra_deploy.planning.plan import restart_refusal
 from pyinfra_deploy.planning.quorum import (
@@ -21,14 +20,13 @@ from pyinfra_deploy.planning.quorum import (
     without_port,
 )
 from pyinfra_deploy.planning.schedule import Wave
-from pyinfra_deploy.remote.plan_facts import ApiAnswers
-from pyinfra_deploy.ssh.session import Session, Tell
+from pyinfra_deploy.remote.agent import read_api
+from pyinfra_deploy.ssh.session import Tell
 
 # A server that has just returned votes within this time: it must be stable for 10 s, and autopilot looks every 10 s.
 _VOTE_SECONDS = 25.0
 # The status of a member that gossip reaches.
 _ALIVE = 1
-_FIRST_PATHS = ("status/leader", "status/peers", "agent/self")
 Views = Mapping[str, View]
 
 
@@ -70,30 +68,27 @@ class ServerWatch:
             time.sleep(1)
             self._note(self.ask(servers))
 
-    def await_turn(self, wave: Wave, changed: Collection[str]) -> str:
-        """Wait for what a wave needs of the servers after these hosts have changed; return what is still missing."""
+    def await_turn(self, wave: Wave, changed: Collection[str]) -> None:
+        """Wait for what a wave needs of the servers after these hosts have changed."""
         for servers in wave.leaders_before:
-            if reason := self._await(self._data_of(servers), self._fresh_views(servers), why_leaderless):
-                return reason
+            self._await(self._data_of(servers), self._fresh_views(servers), why_leaderless)
         for servers in wave.quorums_before:
             if any(name in changed for name in servers):
                 self._await_hidden_vote(servers)
-            if reason := self.await_quorum(self._data_of(servers), self._fresh_views(servers)):
-                return reason
+            self.await_quorum(self._data_of(servers), self._fresh_views(servers))
         # A server that was outside the cluster may have a vote to lose by now.
         down = self.fleet.down_servers()
         self._ask_reachable([name for name in wave.hosts if name in down])
-        return ""
 
-    def await_quorum(self, servers: Hosts, views: Views) -> str:
-        """Wait until the cluster of these servers bears a restart; return why it does not."""
+    def await_quorum(self, servers: Hosts, views: Views) -> None:
+        """Wait until the cluster of these servers bears a restart."""
         datacenters = {target.datacenter for name, target in self.fleet.targets.items() if name in servers}
         expected = max(map(self.fleet.expected_servers, datacenters), default=0)
-        return self._await(servers, views, partial(quorum_of, servers=len(servers), expected=expected))
+        self._await(servers, views, partial(quorum_of, servers=len(servers), expected=expected))
 
-    def await_voters(self, servers: Names) -> str:
-        """Wait until these servers are healthy voters; return why they are not."""
-        return self._await(self._data_of(servers), {}, partial(why_unsettled, servers=len(servers)))
+    def await_voters(self, servers: Names) -> None:
+        """Wait until these servers are healthy voters."""
+        self._await(self._data_of(servers), {}, partial(why_unsettled, servers=len(servers)))
 
     def _await_hidden_vote(self, servers: Names) -> None:
         """Give the server of the last turn the time to get its vote back, if no token may read who votes."""
@@ -104,8 +99,8 @@ class ServerWatch:
             time.sleep(min(_VOTE_SECONDS, self.seconds))
             self.fresh = {}
 
-    def _await(self, servers: Hosts, views: Views, why_not: Callable[[Sequence[View]], str]) -> str:
-        """Ask the servers, unless ``views`` suffice, until ``why_not`` finds no fault; return its last answer."""
+    def _await(self, servers: Hosts, views: Views, why_not: Callable[[Sequence[View]], str]) -> None:
+        """Ask the servers, unless ``views`` suffice, until ``why_not`` finds no fault; else stop the deploy."""
         deadline = time.monotonic() + self.seconds
         step = f"wait until the servers are a healthy quorum, for up to {self.seconds:g} s"
         self.tell("", step)
@@ -116,7 +111,8 @@ class ServerWatch:
             views = self.ask(servers)
         self._note(views)
         self.tell("", "")
-        return reason
+        if reason:
+            raise DeployStoppedError(reason)
 
     def _fresh_views(self, servers: Names) -> Views:
         return self.fleet.views_of(servers) if all(name in self.fresh for name in servers) else {}
@@ -145,27 +141,19 @@ def servers_to_ask(fleet: Fleet, datacenter: str) -> Names:
     return answering if is_needed and not has_leader else ()
 
 
-def view_of(opened: Session, host: Any) -> View:
-    """Return a server's view, as its own agent reports it."""
-    first = opened.fact(host, ApiAnswers, paths=_FIRST_PATHS)
-
-    def answer(path: str) -> Any:
-        try:
-            return json.loads(first.get(path, "") if path in _FIRST_PATHS else opened.fact(host, Api, path=path))
-        except ValueError:
-            return None
-
-    leader = str(answer("status/leader") or "")
-    peers = answer("status/peers") or ()
-    address = str(((answer("agent/self") or {}).get("Member") or {}).get("Addr", "?"))
+def read_view() -> View:
+    """Return the current server's view, as its own agent reports it."""
+    leader, peers, itself = read_api("status/leader", "status/peers", "agent/self")
+    leader, peers = str(leader or ""), peers or ()
+    address = str(((itself or {}).get("Member") or {}).get("Addr", "?"))
     is_leader = without_port(leader) == address
     view = View(leader=leader, is_leader=is_leader, peers=len(peers), voters=len(peers), healthy=None, address=address)
     if not leader:
         return view
     # Hosts up to 0.6.0 drop the first report if it says "unhealthy", because its status then is 429.
-    if report := answer("operator/autopilot/health") or answer("operator/autopilot/state"):
+    if report := read_api("operator/autopilot/health")[0] or read_api("operator/autopilot/state")[0]:
         return _with_autopilot(view, report)
-    return _with_gossip(view, peers, answer("agent/members") or ())
+    return _with_gossip(view, peers, read_api("agent/members")[0] or ())
 
 
 def _with_autopilot(view: View, report: Mapping[str, Any]) -> View:

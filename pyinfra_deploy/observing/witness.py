@@ -6,13 +6,14 @@ of another node, or an address which the others do not reach, sees a leader all 
 
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
-from typing import Any
+from functools import partial
 
-from pyinfra_deploy.facts import SeenMembers
 from pyinfra_deploy.inventory.data import Hosts
 from pyinfra_deploy.outcome import Outcome, State
 from pyinfra_deploy.planning.waves import by_datacenter
-from pyinfra_deploy.ssh.session import Session, Tell, ask, names_of
+from pyinfra_deploy.remote.agent import request
+from pyinfra_deploy.remote.script import one_line
+from pyinfra_deploy.ssh.session import Tell, ask, names_of
 
 # Gossip takes some seconds to reach every member, and an agent that fails is suspected first.
 SECONDS = 30.0
@@ -54,13 +55,7 @@ def seen_by_others(
         asked = {name: node for name, node in left.items() if name != witness}
         if not asked:
             continue
-
-        def question(opened: Session, host: Any, nodes: tuple[str, ...] = tuple(asked.values())) -> dict[str, str]:
-            answer: dict[str, str] = opened.fact(host, SeenMembers, seconds=0, nodes=nodes) if is_steady else {}
-            if set(answer.values()) != {"alive"}:
-                answer = opened.fact(host, SeenMembers, seconds=SECONDS, nodes=nodes)
-            return answer
-
+        question = partial(_read_states, list(asked.values()), is_steady=is_steady)
         answers, _ = ask({witness: data}, question, lambda _host, _step: tell("", STEP.lower()))
         states = answers.get(witness) or {}
         for name, node in asked.items():
@@ -74,6 +69,14 @@ def seen_by_others(
             break
     tell("", "")
     return reasons
+
+
+def _read_states(nodes: Sequence[str], *, is_steady: bool) -> dict[str, str]:
+    """Return how the current host's agent sees each NODE@ADDRESS: "alive", or what is wrong; none without a cluster."""
+    states = (request("seen", "0", *nodes).value or {}) if is_steady else {}
+    if set(states.values()) != {"alive"}:
+        states = request("seen", str(SECONDS), *nodes).value or {}
+    return {node: one_line(state) for node, state in states.items()}
 
 
 def with_reason(outcome: Outcome, reason: str) -> Outcome:

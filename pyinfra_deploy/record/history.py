@@ -32,7 +32,9 @@ class Release:
     result: Result
     who: str = ""
     digest: str = ""  # that of content.py; for a package from a repository, it is known only once that is installed
-    file: str = ""  # its name in DIRECTORY, which begins with its SHA-256; empty if the host does not have it
+    file: str = (
+        ""  # its name among the host's kept packages, which begins with its SHA-256; empty if the host does not have it
+    )
     is_rollback: bool = False
     # What the plan of a rollback needs. ``programs`` is the digest of all but the applications, and empty if unknown.
     programs: str = ""

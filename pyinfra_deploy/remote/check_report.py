@@ -1,6 +1,6 @@
 """Read a host's `check --json`: its lines, and the applications that somebody has stopped or edited there."""
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
@@ -29,6 +29,39 @@ class Drift:
     def starts_at_apply(self) -> bool:
         """Whether the host's `apply` starts the application, even if nothing of it changes."""
         return self.code == host_codes.APPLICATION_STOPPED_UNTIL_APPLY
+
+
+def is_fine(check: Mapping[str, Any] | None, may_break: Iterable[str], must_be_ok: Iterable[str]) -> bool:
+    """Return whether a host is healthy: only items in ``may_break`` are broken, and those in ``must_be_ok`` are ok.
+
+    An item that is starting or stopping is not healthy yet.
+    """
+    if not check:
+        return False
+    # An item may have several lines, such as one for each application.
+    spared = set(may_break)
+    lines = (item for item in check["links"] if f"{item.get('code')}:{item.get('application')}" not in spared)
+    bad = {item["name"] for item in lines if item["state"] not in FINE} - spared
+    states = {item["name"]: item["state"] for item in check["links"]}
+    # While an agent leaves its cluster, the check lacks the item "joined".
+    return bool(states) and not bad and all(states.get(name) == "ok" for name in must_be_ok)
+
+
+def application_states(check: Mapping[str, Any] | None) -> dict[str, str]:
+    """Return the state of each application that a host runs, by its check; its last line has that state."""
+    return {line["application"]: line["state"] for line in lines_of(check, "application") if line["application"]}
+
+
+def outdated_applications(check: Mapping[str, Any] | None) -> list[str]:
+    """Return the applications that run with former files or secrets."""
+    # Other warnings, such as that of a kept file, outlast `apply`, and would make every deploy change the host.
+    lines = lines_of(check, "application")
+    return [line["application"] for line in lines if line["code"] == host_codes.APPLICATION_OUTDATED]
+
+
+def is_consul_current(check: Mapping[str, Any] | None) -> bool:
+    """Return whether the check has no line about Consul that may call for a restart."""
+    return all(line["code"] == host_codes.CONSUL_CURRENT for line in lines_of(check, "consul"))
 
 
 def stopped_codes() -> tuple[str, ...]:

@@ -9,18 +9,12 @@ from consul_docker_host.core.workspace import ROOT, Workspace
 
 HOST_PROGRAM = Workspace().program
 FOLDER = Path(__file__).resolve().parent / "scripts"
-LAUNCHER = "python.sh"
-UNUSABLE = "unusable "
-INCLUDE = re.compile(r"^\. \./([a-z-]+\.sh)$", re.MULTILINE)
+INCLUDE = re.compile(r"^ *\. \./([a-z-]+\.sh)$", re.MULTILINE)
 _PARTS = ROOT / "packaging/cloud-init/parts"
 _PART = re.compile(r"^ *\. \./parts/([a-z0-9-]+\.sh)$", re.MULTILINE)
 # Only some hosts get Compose, so a script includes that part itself.
 _LEFT_OUT = ("compose", "standalone-")
 _INNER_PART = re.compile(r"^ *\. \./([a-z0-9-]+\.sh)$", re.MULTILINE)
-
-
-class UnusableHostError(Exception):
-    """The package is on the host but cannot be used there; the text is the reason that the host printed."""
 
 
 @functools.cache
@@ -47,18 +41,6 @@ def pin_command(family: str, version: str) -> str:
     """Return the shell command that pins Consul, by the function that the installers use."""
     text = _part(f"pin-{family}.sh")
     return shlex.join(["sh", "-c", text + text_of("pin.sh"), "pin.sh", version])
-
-
-def agent_command(*arguments: str) -> str:
-    """Return the shell command that sends an action of cli/deploy.py, with its arguments, to the host."""
-    return shlex.join(["sh", "-c", text_of(LAUNCHER), LAUNCHER, text_of("agent.py"), *arguments])
-
-
-def raise_unusable(output: list[str]) -> None:
-    """Raise UnusableHostError if agent_command could not ask, because silence would look like a missing cluster."""
-    for line in output:
-        if line.startswith(UNUSABLE):
-            raise UnusableHostError(one_line(line.removeprefix(UNUSABLE)))
 
 
 def printable(text: str) -> str:

@@ -2,16 +2,17 @@
 
 from collections.abc import Iterator, Mapping, Sequence
 
-from pyinfra_deploy.facts import LeftPrograms
+from pyinfra_deploy.facts import pairs_in
 from pyinfra_deploy.inventory.data import Hosts
 from pyinfra_deploy.outcome import Outcome
-from pyinfra_deploy.ssh.session import ask, silent
+from pyinfra_deploy.remote.questions import ask_script
+from pyinfra_deploy.ssh.session import ask
 
 
 def left_lines(hosts: Hosts, outcomes: Sequence[Outcome]) -> tuple[str, ...]:
     """Return a line for each combination of programs that a removal has left, with the hosts."""
     chosen = {outcome.host: hosts[outcome.host] for outcome in outcomes if outcome.is_good}
-    answers, _ = ask(chosen, lambda opened, host: opened.fact(host, LeftPrograms), silent)
+    answers, _ = ask(chosen, lambda: pairs_in(ask_script("left.sh")))
     return tuple(describe_left({name: programs for name, programs in answers.items() if programs}))
 
 

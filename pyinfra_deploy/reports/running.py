@@ -1,25 +1,38 @@
 """Describe what runs on a fleet: each application's hosts, health and images, and who deployed the package."""
 
 from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import asdict
 from typing import Any
 
 from consul_docker_host.core.report import table
 from pyinfra_deploy.planning.risks import grouped, listed
 from pyinfra_deploy.record.history import History, Release
-from pyinfra_deploy.remote.plan_facts import Image
+from pyinfra_deploy.remote.questions import ask_once
 
 Row = Mapping[str, Any]
 SHOWN_DIGITS = len("sha256:") + 12
 NEW_TAG = "give each image a tag of its own, and deploy a package that names it"
 
 
-def applications_as_json(states: Mapping[str, str], images: Mapping[str, Sequence[Image]] | None) -> list[Row]:
-    """Return a host's applications; their images are None if Docker has not answered."""
+def applications_as_json(states: Mapping[str, str]) -> list[Row]:
+    """Return the current host's applications; their images are None if Docker has not answered."""
+    images = images_in(ask_once("images.sh")) if states else {}
     return [
-        {"name": name, "health": state, "images": None if images is None else list(map(asdict, images.get(name, ())))}
+        {"name": name, "health": state, "images": None if images is None else images.get(name, [])}
         for name, state in states.items()
     ]
+
+
+def images_in(output: Sequence[str]) -> dict[str, list[Row]] | None:
+    """Return the images of each application: the name in the Compose file, Docker's ID, and digests in registries."""
+    lines = [line.split() for line in output]
+    if ["unknown"] in lines:
+        return None
+    digests = {words[1]: words[2:] for words in lines if words[:1] == ["image"]}
+    images: dict[str, list[Row]] = {}
+    for _, application, name, ident in sorted({tuple(words) for words in lines if words[:1] == ["container"]}):
+        own = tuple(each.rpartition("@")[2] for each in digests.get(ident, ()))
+        images.setdefault(application, []).append({"name": name, "id": ident, "digests": own})
+    return images
 
 
 def deploys_as_json(history: History | None) -> list[Row]:

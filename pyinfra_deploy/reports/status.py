@@ -6,14 +6,13 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import asdict
 from typing import Any
 
-from pyinfra.api.host import Host
 from pyinfra.context import host as current
 
 from consul_docker_host.core.report import say, table
-from pyinfra_deploy import operations
 from pyinfra_deploy.clusters import missed_rotation
-from pyinfra_deploy.facts import Check, Itself
-from pyinfra_deploy.host import consul_docker_host, host_data
+from pyinfra_deploy.facts import observe
+from pyinfra_deploy.host import consul_docker_host
+from pyinfra_deploy.inventory.current import host_data
 from pyinfra_deploy.inventory.data import APPLICATIONS, NOT_SET, Hosts
 from pyinfra_deploy.observing.comparable import EVERYTHING, comparable
 from pyinfra_deploy.observing.members import inventory_warnings
@@ -24,12 +23,18 @@ from pyinfra_deploy.planning.hosts import Fleet, Observed, target_of
 from pyinfra_deploy.planning.placement import names_on
 from pyinfra_deploy.planning.risks import grouped, listed
 from pyinfra_deploy.remote import check_report
-from pyinfra_deploy.remote.check_report import lines_of
-from pyinfra_deploy.remote.plan_facts import RunningImages
+from pyinfra_deploy.remote.check_report import (
+    application_states,
+    lines_of,
+)
 from pyinfra_deploy.remote.script import one_line, printable
 from pyinfra_deploy.reports import inventory_keys, running
 from pyinfra_deploy.ssh.advice import as_root_on
-from pyinfra_deploy.ssh.session import Session, ask, run_steps, silent
+from pyinfra_deploy.ssh.session import (
+    ask,
+    run_steps,
+    silent,
+)
 from pyinfra_deploy.steps.names import WAIT
 from pyinfra_deploy.steps.old_package import TOO_OLD, refuse_old_package
 from pyinfra_deploy.steps.releases import read_history
@@ -46,7 +51,7 @@ def report_status(hosts: Hosts, *, as_json: bool, everyone: Hosts | None = None)
     parts = {name: comparable(data) for name, data in hosts.items()}
     compared = compare(hosts, {name: each.data for name, each in parts.items() if each.data is not None})
     readable = (name for name, each in compared.items() if each.step != "connect" and TOO_OLD not in each.reason)
-    answers, _ = ask({name: hosts[name] for name in readable}, read_status, silent)
+    answers, _ = ask({name: hosts[name] for name in readable}, read_status)
     rows = [described(compared[name], answers.get(name) or {}, parts[name].missing) for name in hosts]
     warnings = _fleet_warnings({**(everyone or {}), **hosts}, compared, answers)
     closing = list(_closing_lines(rows, compared))
@@ -128,14 +133,14 @@ def has_other_consul(compared: Outcome) -> bool:
     return not compared.is_good and any(line.startswith("consul: ") for line in compared.differences)
 
 
-def read_status(opened: Session, host: Host) -> dict[str, Any]:
+def read_status() -> dict[str, Any]:
     """Return who the host's agent is, what its own check finds, what it runs, and its record of deploys."""
-    check = opened.fact(host, Check) or {}
+    observed = observe("check", "agent")
+    check = observed.check or {}
     state = str(check.get("state") or "")
     item = next((each for each in check.get("links", ()) if each["state"] == state != "ok"), None)
     reason = f"{item['name']}: {item['text']} -> {item['remedy']}" if item else ""
-    states = operations.application_states(check)
-    history = read_history(host_data())
+    history = read_history()
     writable = codes.APPLICATION_WRITABLE
     found = {
         "health": one_line(state),
@@ -143,11 +148,11 @@ def read_status(opened: Session, host: Host) -> dict[str, Any]:
         "warnings": warnings_of(check),
         "edits": [each.text for each in check_report.drift_of(check) if not each.is_stopped],
         "notes": [printable(each["text"]) for each in lines_of(check, "application") if each["code"] == writable],
-        "applications": running.applications_as_json(states, opened.fact(host, RunningImages) if states else {}),
+        "applications": running.applications_as_json(application_states(check)),
         "deploys": running.deploys_as_json(history),
         "history": history,
     }
-    return {**opened.fact(host, Itself), **found}
+    return {**observed.agent, **found}
 
 
 def described(compared: Outcome, seen: Row, missing: Mapping[str, Sequence[str]] | None = None) -> dict[str, Any]:

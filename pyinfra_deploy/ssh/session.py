@@ -16,7 +16,7 @@ from gevent.pool import Pool
 from pyinfra.api.arguments import CONNECTOR_ARGUMENT_KEYS, pop_global_arguments
 from pyinfra.api.command import StringCommand
 from pyinfra.api.config import Config
-from pyinfra.api.exceptions import ConnectError
+from pyinfra.api.exceptions import ConnectError, DeployError
 from pyinfra.api.host import Host
 from pyinfra.api.inventory import Inventory
 from pyinfra.api.operations import run_host_op
@@ -24,17 +24,24 @@ from pyinfra.api.state import State as PyinfraState
 from pyinfra.api.state import StateStage
 from pyinfra.connectors.ssh import SSHConnector
 from pyinfra.context import ctx_config, ctx_host, ctx_inventory, ctx_state
+from pyinfra.context import host as current
 
 from consul_docker_host.core.errors import BuildError
-from pyinfra_deploy.facts import AgentStart, Check, Itself
+from pyinfra_deploy.facts import (
+    assume_check,
+    check_in,
+    observe,
+)
 from pyinfra_deploy.inventory.data import Hosts, package_name, with_defaults
 from pyinfra_deploy.inventory.instructions import instructions_in
-from pyinfra_deploy.operations import DIFFERENCES, LAST_CHECK, installed, is_health_check
+from pyinfra_deploy.operations import (
+    differences_of_host,
+)
 from pyinfra_deploy.outcome import KEY_REMEDY, HostWarning, Outcome, State, warnings_of
 from pyinfra_deploy.planning.waves import LARGEST
-from pyinfra_deploy.remote import comparison
-from pyinfra_deploy.remote.comparison import UnknownAnswerError
-from pyinfra_deploy.remote.script import UnusableHostError, one_line, printable
+from pyinfra_deploy.remote.agent import UnusableHostError
+from pyinfra_deploy.remote.questions import UnknownAnswerError
+from pyinfra_deploy.remote.script import one_line, printable
 from pyinfra_deploy.ssh import connections, paramiko_connections
 from pyinfra_deploy.ssh.advice import as_root_on
 from pyinfra_deploy.ssh.connector import Connector
@@ -42,6 +49,7 @@ from pyinfra_deploy.ssh.openssh import CONNECT_SECONDS
 from pyinfra_deploy.ssh.shell import TAIL
 from pyinfra_deploy.steps import consul_key
 from pyinfra_deploy.steps.applications import STATES
+from pyinfra_deploy.steps.health import LAST_CHECK, is_health_check
 
 # The limit for all steps of one host, so that no deploy waits forever.
 HOST_SECONDS = 1800.0
@@ -62,6 +70,10 @@ Tell = Callable[[str, str], None]  # host, step
 for _name in ("pyinfra", "paramiko"):
     logging.getLogger(_name).addHandler(logging.NullHandler())
     logging.getLogger(_name).propagate = False
+
+
+def silent(_host: str, _step: str) -> None:
+    """Report no step."""
 
 
 class StrictState(PyinfraState):
@@ -132,15 +144,15 @@ class Session:
         if not connections.resume(host):
             host.connect(show_errors=False, raise_exceptions=True)
         self.state.activate_host(host)
+        shell = host.connector.shell if isinstance(host.connector, Connector) else None
+        if shell and shell.has_root:
+            return
         with still_connected(host):
-            reason = no_root(self.state, host)
+            reason = no_root(host)
         if reason:
             self.fail(host, State.FAILED, "connect", f"no root access: {reason}")
-
-    def fact(self, host: Host, fact: type[Any], **arguments: Any) -> Any:
-        """Return a fact, or fail if the host does not answer, because pyinfra would continue with an empty fact."""
-        with still_connected(host):
-            return host.get_fact(fact, **arguments)
+        elif shell:
+            shell.has_root = True
 
 
 @contextmanager
@@ -166,18 +178,26 @@ def begin_logins(hosts: Hosts) -> None:
         connections.begin_login(host)
 
 
-def connector_arguments(state: PyinfraState, host: Host) -> dict[str, Any]:
+def connector_arguments(host: Host) -> dict[str, Any]:
     """Return the arguments, such as _sudo, with which the steps would run a command on the host."""
-    arguments, _ = pop_global_arguments(state, host, {})
+    arguments, _ = pop_global_arguments(host.state, host, {})
     return {key: value for key, value in arguments.items() if key in CONNECTOR_ARGUMENT_KEYS}
 
 
-def no_root(state: PyinfraState, host: Host) -> str:
+def run_on_host(command: StringCommand, fault: str) -> None:
+    """Run a command on the current host outside of its steps; raise DeployError with its complaint, or ``fault``."""
+    host = ctx_host.get()
+    is_done, _ = host.run_shell_command(command, **connector_arguments(host) | command.connector_arguments)
+    if not is_done:
+        raise DeployError(complaint_of(host) or fault)
+
+
+def no_root(host: Host) -> str:
     """Return why commands on the host do not run as root; empty if they do.
 
     Without root a fact looks as empty as on a host without the package.
     """
-    is_ok, output = host.run_shell_command(StringCommand("id -u"), **connector_arguments(state, host))
+    is_ok, output = host.run_shell_command(StringCommand("id -u"), **connector_arguments(host))
     lines = [line for line in output.stdout_lines if line.strip()]
     if not is_ok:
         return next(iter(output.stderr_lines[-1:]), "no answer")
@@ -215,9 +235,9 @@ def still_connected(host: Host) -> Iterator[None]:
 
 def note_package(host: Host) -> str:
     """Note the host's kept files; return the version of its package, or of the one that it is to replace."""
-    have = installed(str(host.data.get("cdh_manager", "")), package_name(host.data.dict()))
-    host.connector_data[KEPT] = tuple(map(one_line, have.kept))
-    return one_line(have.version or have.other_version or have.partial)
+    have = observe().package
+    host.connector_data[KEPT] = have.kept
+    return have.any_version
 
 
 @contextmanager
@@ -255,14 +275,14 @@ def run_steps(
         def prepare(host: Host) -> None:
             tell(host.name, "compare")
             if not dry and host.name in checks:
-                host.connector_data[comparison.KEPT] = {comparison.key_of(Check, {}): checks.pop(host.name)}
+                assume_check(checks.pop(host.name))
             with package_noted(host, before):
                 steps()
             if dry:
                 checks[host.name] = host.connector_data.get(LAST_CHECK)
 
         def execute(host: Host) -> None:
-            agent = opened.fact(host, AgentStart) if before[host.name] else ""
+            agent = observe().agent_start if before[host.name] else ""
             for op_hash in list(host.op_hash_order):
                 if not run_shown(opened, host, op_hash):
                     note_failure(opened, host, op_hash, step_of(state, host, op_hash))
@@ -273,11 +293,11 @@ def run_steps(
             with still_connected(host):
                 after[host.name] = note_package(host)
             if after[host.name] and steps_with_commands(opened, host, dry=False):
-                host.connector_data[LAST_CHECK] = awaited_check(opened, host) or opened.fact(host, Check)
-                if agent and agent == opened.fact(host, AgentStart):
+                host.connector_data[LAST_CHECK] = awaited_check(opened, host) or observe("check").check
+                if agent and agent == observe().agent_start:
                     steady.add(host.name)
                 known = instructions_in(host.data.dict()).node if host.name in steady else ""
-                nodes[host.name] = known or node_of(opened.fact(host, Itself))
+                nodes[host.name] = known or node_of(observe("agent").agent)
             tell(host.name, "")
 
         state.set_stage(StateStage.Prepare)
@@ -335,7 +355,7 @@ def awaited_check(opened: Session, host: Host) -> dict[str, Any] | None:
     """Return the check by which the steps have found a host healthy; None if they did not wait for one."""
     metas = (opened.state.ops[host][step].operation_meta for step in steps_with_commands(opened, host, dry=False))
     lines = next((meta.stdout_lines for meta in metas if is_health_check(meta)), [])
-    return Check().process([line for line in lines if not line.startswith((AWAITING, FAILING))])
+    return check_in("\n".join(line for line in lines if not line.startswith((AWAITING, FAILING))))
 
 
 def step_of(state: PyinfraState, host: Host, op_hash: str) -> str:
@@ -385,7 +405,8 @@ def steps_with_commands(opened: Session, host: Host, *, dry: bool) -> tuple[str,
 
 def differences_of(host: Host) -> tuple[str, ...]:
     """Return how the host differed from the inventory, one line for each."""
-    noted: Mapping[str, Sequence[str]] = host.connector_data.get(DIFFERENCES, {})
+    with ctx_host.use(host):
+        noted = differences_of_host()
     return tuple(printable(f"{subject}: {line}") for subject, lines in noted.items() for line in lines)
 
 
@@ -429,22 +450,24 @@ def conclude(opened: Session, host: Host, before: Mapping[str, str], after: Mapp
     return outcome
 
 
-def ask(
-    hosts: Hosts, question: Callable[[Session, Host], Any], tell: Tell
-) -> tuple[dict[str, Any], tuple[Outcome, ...]]:
-    """Ask every host a question; return the answers by host, and the faults of hosts that gave none."""
-    answers: dict[str, Any] = {}
+def ask[T](hosts: Hosts, question: Callable[[], T], tell: Tell = silent) -> tuple[dict[str, T], tuple[Outcome, ...]]:
+    """Ask a question with each host as the current one; return the answers, and the faults of hosts that gave none."""
+    answers: dict[str, T] = {}
+    if not hosts:
+        return answers, ()
     with session(hosts, tell) as opened:
 
         def note(host: Host) -> None:
-            answers[host.name] = question(opened, host)
+            with still_connected(host):
+                answer = question()
+            answers[host.name] = answer
             tell(host.name, "")
 
         opened.each(note, step="ask")
         return answers, tuple(opened.faults.values())
 
 
-def first_answer(hosts: Hosts, fact: type[Any], tell: Tell, *, stdin: str, **arguments: str) -> Any:
+def first_answer[T](hosts: Hosts, question: Callable[[], T | None], tell: Tell = silent) -> T | None:
     """Return the answer of the first host that gives one, servers first; None if there is no cluster to ask.
 
     Raise BuildError if no host answers and one has the package but cannot use it, because the cluster's state would
@@ -452,11 +475,11 @@ def first_answer(hosts: Hosts, fact: type[Any], tell: Tell, *, stdin: str, **arg
     """
     unusable: list[str] = []
 
-    def asked(opened: Session, host: Host) -> Any:
+    def asked() -> T | None:
         try:
-            return opened.fact(host, fact, _stdin=stdin, **arguments)
+            return question()
         except UnusableHostError as error:
-            unusable.append(f"{host}: {error}")
+            unusable.append(f"{current.name}: {error}")
             return None
 
     names = [*names_of(hosts, "server"), *names_of(hosts, "client")]
@@ -476,12 +499,8 @@ def first_answer(hosts: Hosts, fact: type[Any], tell: Tell, *, stdin: str, **arg
 def joined_hosts(hosts: Hosts, names: Sequence[str]) -> list[str]:
     """Return those of the hosts whose agents have joined a cluster."""
     chosen = {name: hosts[name] for name in names}
-    answers, _ = ask(chosen, lambda opened, host: opened.fact(host, Itself), silent) if chosen else ({}, ())
+    answers, _ = ask(chosen, lambda: observe("agent").agent)
     return [name for name in names if (answers.get(name) or {}).get("joined")]
-
-
-def silent(_host: str, _step: str) -> None:
-    """Report no step."""
 
 
 def names_of(hosts: Hosts, role: str) -> Sequence[str]:

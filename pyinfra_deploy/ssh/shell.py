@@ -84,6 +84,7 @@ class Shell:
         self.output = Stream(channel.read_output)
         self.errors = Stream(channel.read_errors)
         self.is_open = True
+        self.has_root = False  # its commands are known to run as root
 
     def start(self, seconds: float) -> None:
         """Wait until the shell answers, and discard all that the login has printed."""

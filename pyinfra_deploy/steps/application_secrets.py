@@ -5,32 +5,35 @@ A weak password can be guessed from its digest, so digests travel like the secre
 
 import base64
 import json
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
+from pyinfra.api.command import StringCommand
 from pyinfra.api.exceptions import DeployError
-from pyinfra.api.operation import OperationMeta, operation
+from pyinfra.api.operation import OperationMeta
 from pyinfra.context import host
 
 from consul_docker_host.settings.secret_owners import ENV_FILE
-from pyinfra_deploy import operations
-from pyinfra_deploy.facts import HostSettings, OtherLogins, OtherSecrets, UnsetVariables
+from pyinfra_deploy.facts import observe
 from pyinfra_deploy.inventory.data import (
     APPLICATION_SECRETS,
     APPLICATIONS,
     LOGINS,
-    SECRET_FILES,
     SETTINGS,
     applications_of,
+    private_files_of,
     project_of,
     secret_text,
 )
 from pyinfra_deploy.inventory.index import applications_index, unnamed_data
-from pyinfra_deploy.remote.comparison import known
-from pyinfra_deploy.remote.plan_facts import StoredApplications
+from pyinfra_deploy.operations import Change, add_step, digest_of, run_script
+from pyinfra_deploy.remote.questions import ask_once
+from pyinfra_deploy.remote.script import text_of
 from pyinfra_deploy.steps.applications import STATES
+from pyinfra_deploy.steps.files import with_block
 from pyinfra_deploy.steps.names import LOG_IN, WRITE
+from pyinfra_deploy.steps.package import installing
 lazy from host_program.applications import env_file
 lazy from host_program.settings import parser
 
@@ -44,7 +47,7 @@ class UnfitHostError(DeployError):
 
 def own_settings() -> str:
     """Return the administrator's lines of the host's settings."""
-    return operations.with_block(known(HostSettings), ())
+    return with_block(observe().settings, ())
 
 
 def selection(data: Mapping[str, Any], settings: str) -> Any:
@@ -58,23 +61,17 @@ def runs(name: str, data: Mapping[str, Any], settings: str) -> bool:
     """Return whether a host may run an application: by the inventory, its own ``settings``, or else the project."""
     chosen = selection(data, settings)
     if name in unnamed_data(data, chosen):
-        return name in known(StoredApplications, _stdin="{}").present
+        return name in observe("applications").applications.present
     names = applications_of({**data, APPLICATIONS: chosen})
     return names is None or name in names
-
-
-def files_of(data: Mapping[str, Any], settings: str | None = None) -> dict[str, str]:
-    """Return the local file for each path on the host; with ``settings``, only for the applications that it runs."""
-    given = dict(data[APPLICATION_SECRETS] or ())
-    files = {ENV_FILE.format(name): given[name] for name in given if settings is None or runs(name, data, settings)}
-    return {path: str(source) for path, source in (files | dict(data[SECRET_FILES] or ())).items()}
 
 
 def files_of_host(data: Mapping[str, Any]) -> dict[str, str]:
     """Return the files that the host gets. An application that leaves a server runs there until it serves elsewhere."""
     running = host.connector_data.get(STATES, ()) if data["cdh_role"] == "server" else ()
-    paths = {*files_of(data, own_settings()), *map(ENV_FILE.format, running)}
-    return {path: source for path, source in files_of(data).items() if path in paths}
+    given = dict(data[APPLICATION_SECRETS] or ())
+    needed = {name: source for name, source in given.items() if name in running or runs(name, data, own_settings())}
+    return private_files_of({**data, APPLICATION_SECRETS: needed})
 
 
 def owners_of(data: Mapping[str, Any]) -> dict[str, int]:
@@ -87,7 +84,7 @@ def owners_of(data: Mapping[str, Any]) -> dict[str, int]:
 def not_supplied(data: Mapping[str, Any], settings: str = "") -> Iterator[tuple[str, str, list[str]]]:
     """Yield each application that needs more variables than the inventory has, with its local file and their names."""
     for each in applications_index(data) or ():
-        source = files_of(data).get(ENV_FILE.format(each.name), "")
+        source = private_files_of(data).get(ENV_FILE.format(each.name), "")
         entries = env_file.entries(secret_text(Path(source)) if source else "")
         if (names := sorted(set(each.variables) - {entry.name for entry in entries})) and runs(
             each.name, data, settings
@@ -99,7 +96,7 @@ def missing_variables(data: Mapping[str, Any]) -> Iterator[str]:
     """Yield a line with the remedy for each application that would lack a variable on the host."""
     for name, source, wanted in not_supplied(data, own_settings()):
         path = ENV_FILE.format(name)
-        if names := wanted if source else known(UnsetVariables, path=path, names=tuple(wanted)):
+        if names := wanted if source else find_unset_variables(path, wanted):
             lines, key = " and ".join(f"{each}=VALUE" for each in names), f'{{"{name}": "secrets/{name}.env"}}'
             remedy = (
                 "there" if source else f"to a local file, and name it in the inventory: {APPLICATION_SECRETS} = {key}"
@@ -112,34 +109,33 @@ def require_fit(data: Mapping[str, Any]) -> None:
     """Raise UnfitHostError before the first step, if the host's applications could not start."""
     faults = list(missing_variables(data))
     if data[LOGINS]:
-        answer = known(OtherLogins, _stdin=auths_of(data[LOGINS]))
+        answer = _compare_logins(data[LOGINS])
         faults += [line.removeprefix("refused ") for line in answer if line.startswith("refused ")]
     if faults:
         raise UnfitHostError("\n".join(faults))
 
 
-def write(data: Mapping[str, Any], family: str) -> list[OperationMeta]:
+def write(data: Mapping[str, Any]) -> list[OperationMeta]:
     """Add the steps that the host's data ask for."""
     files = files_of_host(data)
-    steps = [private_files(files=files, owners=owners_of(data), name=WRITE)] if files else []
-    return [*steps, registry_logins(logins=data[LOGINS], family=family, name=LOG_IN)] if data[LOGINS] else steps
+    steps = [add_step(WRITE, plan_private_files, files, owners_of(data))] if files else []
+    return [*steps, add_step(LOG_IN, plan_logins, data[LOGINS])] if data[LOGINS] else steps
 
 
-@operation()
-def private_files(files: dict[str, str], owners: Mapping[str, int] | None = None) -> operations.Commands:
+def plan_private_files(files: Mapping[str, str], owners: Mapping[str, int]) -> Change | None:
     """Write each local file to its path on the host, for its owner alone; that is root unless ``owners`` has one."""
     texts = {path: secret_text(Path(source)) for path, source in files.items()}
-    users = {path: str((owners or {}).get(path, "")) for path in files}
-    wanted = "".join(f"{operations.digest_of(texts[path])} {path} {users[path]}\n" for path in texts)
-    answer = known(OtherSecrets, _stdin=wanted)
+    users = {path: str(owners.get(path, "")) for path in files}
+    wanted = "".join(f"{digest_of(texts[path])} {path} {users[path]}\n" for path in texts)
+    answer = ask_once("private-state.sh", stdin=wanted)
     differing = [path for path in texts if path in answer or not answer]
-    # A dry run ends at the first command.
-    for path in differing:
-        operations.note_difference(path, "differs")
-    for path in differing:
-        yield operations.run_script(
-            "private-write.sh", path, users[path], _stdin=f"{operations.digest_of(texts[path])}\n{texts[path]}"
-        )
+    commands = [writing_privately(path, texts[path], users[path]) for path in differing]
+    return Change(commands, {path: ["differs"] for path in differing}) if differing else None
+
+
+def writing_privately(path: str, text: str, owner: str = "") -> StringCommand:
+    """Return the command that replaces a file that only this user ID, or else root, may read."""
+    return run_script("private-write.sh", path, owner, _stdin=f"{digest_of(text)}\n{text}")
 
 
 def auths_of(logins: Mapping[str, Mapping[str, Any]]) -> str:
@@ -151,13 +147,22 @@ def auths_of(logins: Mapping[str, Mapping[str, Any]]) -> str:
     return json.dumps(auths)
 
 
-@operation()
-def registry_logins(logins: Mapping[str, Mapping[str, Any]], family: str) -> operations.Commands:
+def _compare_logins(logins: Mapping[str, Mapping[str, Any]]) -> list[str]:
+    """Return the lines of scripts/logins.py, which prints no login; none on a host without Python."""
+    return ask_once("if-python.sh", text_of("logins.py"), "compare", stdin=auths_of(logins))
+
+
+def plan_logins(logins: Mapping[str, Mapping[str, Any]]) -> Change | None:
     """Merge the logins into root's configuration of Docker, which need not be installed yet."""
-    answer = known(OtherLogins, _stdin=auths_of(logins))
-    if not answer:
-        # The package needs Python as well, but starts the applications as soon as it is installed.
-        yield operations.installing(family, "python3")
-    if answer != ["asked"]:
-        operations.note_difference("registry logins", *(answer[1:] or logins))
-        yield operations.run_script("logins.py", "write", _stdin=auths_of(logins))
+    answer = _compare_logins(logins)
+    if answer == ["asked"]:
+        return None
+    # The package needs Python as well, but starts the applications as soon as it is installed.
+    python = [] if answer else [installing(observe().package.family, "python3")]
+    commands = [*python, run_script("logins.py", "write", _stdin=auths_of(logins))]
+    return Change(commands, {"registry logins": answer[1:] or list(logins)})
+
+
+def find_unset_variables(path: str, names: Sequence[str]) -> list[str]:
+    """Return those of the variables that an env file on the host does not set."""
+    return ask_once("unset.sh", path, *names) if names else []

@@ -2,27 +2,40 @@
 
 import re
 from collections.abc import Mapping
+from pathlib import Path
 from typing import Any
 
 from pyinfra.api.command import StringCommand
 from pyinfra.api.exceptions import DeployError
-from pyinfra.api.operation import OperationMeta, operation
+from pyinfra.api.operation import OperationMeta
 from pyinfra.context import host
 
+from consul_docker_host.core.invocation import command
 from consul_docker_host.core.versions import is_within, newest_within, series_between, version_key
-from pyinfra_deploy import operations
-from pyinfra_deploy.facts import ConsulPin, ConsulProgramVersion, Installed, OfferedConsul
+from pyinfra_deploy.facts import Installed, observe
 from pyinfra_deploy.inventory.data import CONSUL_LATER
 from pyinfra_deploy.inventory.instructions import instructions_in
+from pyinfra_deploy.operations import Change, add_step, differences_of_host
 from pyinfra_deploy.remote import script
-from pyinfra_deploy.remote.comparison import known
+from pyinfra_deploy.remote.agent import requesting
+from pyinfra_deploy.remote.questions import ask_once
 from pyinfra_deploy.steps import consul_key, names
-
-INSTALL, PIN = names.INSTALL_CONSUL, names.PIN_CONSUL
+from pyinfra_deploy.steps.package import exact_name, installing, installing_file
 
 
 class OtherConsulError(DeployError):
     """The host has a Consul that the deploy must not replace, or cannot get the wanted one."""
+
+
+class NotOfferedError(DeployError):
+    """No repository of the host has the wanted Consul."""
+
+    def __init__(self, wanted: str) -> None:
+        super().__init__(
+            f"no repository of this host has Consul {wanted}: add HashiCorp's, or set cdh_consul to a package "
+            f'({command()} consul makes one), or to "{CONSUL_LATER}" if Consul comes later; '
+            "with cdh_install_missing = True, the deploy adds HashiCorp's on a host without Consul"
+        )
 
 
 def setting_of(data: Mapping[str, Any]) -> str:
@@ -36,13 +49,13 @@ def install_and_pin(data: Mapping[str, Any]) -> list[OperationMeta]:
 
     The pin moves last, so that no later upgrade of the system completes a change at which the deploy has stopped.
     """
-    given, setting, manager = str(data["cdh_consul"]), setting_of(data), data["cdh_manager"]
+    given, setting = str(data["cdh_consul"]), setting_of(data)
     if not given and not setting:
         return []
-    have, source = operations.installed(manager, "consul"), given or setting
+    have, source = observe("consul").consul, given or setting
     if not given and not have.version:
-        if program := known(ConsulProgramVersion):
-            require_program(program, setting)
+        if program := ask_once("consul.sh", "version")[1:]:
+            require_program(program[-1], setting)
             return []
         if "consul" in data["cdh_extra_packages"]:
             source = ""  # that step may add the repository first, and the pin chooses the version
@@ -50,16 +63,16 @@ def install_and_pin(data: Mapping[str, Any]) -> list[OperationMeta]:
         if source != CONSUL_LATER and not source.endswith((".deb", ".rpm")) and not is_within(have.version, source):
             consul_key.require_verified(data)
         require_change(have, source, is_setting=not given)
-    done = [operations.install_consul(source=source, manager=manager, name=INSTALL)] if source else []
+    done = [add_step(names.INSTALL_CONSUL, _plan_installation, source)] if source else []
     can_pin = given != CONSUL_LATER and not have.is_zypper
-    if can_pin and (version := pin_for(given, setting, known(ConsulPin, family=have.family))):
-        pin(version=version, family=have.family, name=PIN)
+    if can_pin and (version := pin_for(given, setting, observe().pin)):
+        add_step(names.PIN_CONSUL, _plan_pin, version)
     return done
 
 
 def pin_for(given: str, setting: str, former: str) -> str:
     """Return the series or release to pin; nothing for an exact cdh_consul on a host that nobody has pinned."""
-    version = operations.file_version(given) if given.endswith((".deb", ".rpm")) else given or setting
+    version = file_version(given) if given.endswith((".deb", ".rpm")) else given or setting
     number = re.match(r"[0-9]+(\.[0-9]+)+", version)
     return number[0] if number and (setting or former or is_series(given)) else ""
 
@@ -88,7 +101,7 @@ def require_change(have: Installed, source: str, *, is_setting: bool) -> None:
     if have.version and version_key(have.version) > version_key(source):
         raise refusal(have.version, source, f"{keep}; only a file or a release in cdh_consul downgrades Consul", key)
     between = series_between(have.version, source)
-    if is_setting and have.version and not known(ConsulPin, family=have.family):
+    if is_setting and have.version and not observe().pin:
         upgrade = f'to upgrade it, set cdh_consul = "{between or source}"'
         raise refusal(have.version, source, f"it was never pinned: {keep}; {upgrade}")
     if between:
@@ -99,24 +112,61 @@ def require_change(have: Installed, source: str, *, is_setting: bool) -> None:
     # With the former key, the host cannot read which releases there are.
     if consul_key.is_outdated():
         return
-    offers = (known(OfferedConsul, family=have.family, lists=lists) for lists in ("present", "temporary"))
-    if not any(newest_within(versions, source) for versions in offers):
-        operations.note_difference("consul", f"{have.version or 'not installed'} -> {source}")
-        raise operations.NotOfferedError(source)
+    if not find_offered(source, "present", "temporary"):
+        differences_of_host()["consul"] = [f"{have.version or 'not installed'} -> {source}"]
+        raise NotOfferedError(source)
 
 
 def refusal(version: str, wanted: str, remedy: str, key: str = "consul.version") -> OtherConsulError:
     """Note the difference for the report, and return the error."""
-    operations.note_difference("consul", f"{version}, but {key} is {wanted}")
+    differences_of_host()["consul"] = [f"{version}, but {key} is {wanted}"]
     return OtherConsulError(f'has Consul {version}, but {key} is "{wanted}"; {remedy}')
 
 
-@operation()
-def pin(version: str, family: str) -> operations.Commands:
+def _plan_pin(version: str) -> Change | None:
     """Keep upgrades of the system within a series or at a release of Consul, as install.sh does."""
-    former = known(ConsulPin, family=family)
-    if former == version:
-        host.noop(f"consul is pinned to {version}")
-        return
-    operations.note_difference("consul's pin", f"{former or 'none'} -> {version}")
-    yield StringCommand(script.pin_command(family, version))
+    state = observe()
+    pinning = StringCommand(script.pin_command(state.package.family, version))
+    return (
+        None if state.pin == version else Change([pinning], {"consul's pin": [f"{state.pin or 'none'} -> {version}"]})
+    )
+
+
+def _plan_installation(source: str) -> Change | None:
+    """Install Consul from a local package file, or in this series or release from the host's own repositories."""
+    have = observe("consul").consul
+    is_file = source.endswith((".deb", ".rpm"))
+    wanted = file_version(source) if is_file else source
+    is_there = f"{have.version}-".startswith(f"{wanted}-") if is_file and wanted else is_within(have.version, wanted)
+    if source == CONSUL_LATER or is_there:
+        return None
+    differences = {"consul": [f"{have.version or 'not installed'} -> {wanted}"]}
+    if not is_file and host.state.is_executing and not (wanted := find_offered(source, "refreshed")):
+        raise NotOfferedError(source)
+    # Consul's package restarts the agent by itself.
+    handing_over = [requesting("hand-over")] if have.version else []
+    if is_file:
+        return Change([*handing_over, *installing_file(Path(source), have.family, pin_options())], differences)
+    name = exact_name(have.family, "consul", wanted)
+    return Change([*handing_over, installing(have.family, *pin_options(), name)], differences)
+
+
+def pin_options() -> tuple[str, ...]:
+    """Return the option for a version outside of the pin. apt installs an exact one anyway; dnf has an exclusion."""
+    state = observe()
+    is_excluded = state.package.family == "rpm" and not state.package.is_zypper and state.pin
+    return ("--setopt=disable_excludes=main",) if is_excluded else ()
+
+
+def find_offered(wanted: str, *lists: str) -> str:
+    """Return the newest wanted Consul of the host's repositories, by the first of offered.sh's lists that has one."""
+    offers = (ask_once("offered.sh", observe().package.family, each) for each in lists)
+    return next(filter(None, (newest_within(" ".join(versions).split(), wanted) for versions in offers)), "")
+
+
+def file_version(path: str) -> str:
+    """Return the version in the file name of Consul's deb or rpm."""
+    name = Path(path).name
+    if name.endswith(".rpm"):
+        return name.removeprefix("consul-").rsplit(".", 2)[0]
+    return name.split("_")[1] if "_" in name else ""

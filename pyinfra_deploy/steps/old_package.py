@@ -7,32 +7,16 @@ from pathlib import Path
 from typing import Any
 
 from pyinfra.api.exceptions import DeployError
-from pyinfra.api.facts import FactBase
 from pyinfra.context import host
 
 from consul_docker_host.core.invocation import command
-from pyinfra_deploy import operations
+from pyinfra_deploy.facts import observe
 from pyinfra_deploy.inventory.data import package_name
 from pyinfra_deploy.inventory.index import local_packages
 from pyinfra_deploy.inventory.instructions import instructions_in
-from pyinfra_deploy.remote import script
-from pyinfra_deploy.remote.comparison import known
+from pyinfra_deploy.steps.package import exact_name
 
 TOO_OLD = "has a package of a release before 0.6.0, which the deploy cannot manage"
-
-
-class HasOldPackage(FactBase[bool]):
-    """Whether the host's package is of a release before 0.6.0, whatever its name and version are."""
-
-    def command(self) -> str:
-        """Print a word if so."""
-        return script.command("old-package.sh")
-
-    def process(self, output: list[str]) -> bool:
-        """Return whether the word is there."""
-        return output == ["old"]
-
-    default = bool  # for a host that prints nothing
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -56,13 +40,13 @@ class OldPackageError(DeployError):
 
 def needed_upgrade(data: Mapping[str, Any]) -> Upgrade | None:
     """Return how the current host gets the package of these data; None unless its own package is too old."""
-    if not known(HasOldPackage):
+    if not observe().has_old_package:
         return None
     name = package_name(data)
-    have = operations.installed(data["cdh_manager"], name)
+    have = observe().package
     manager = "zypper" if have.is_zypper else "dnf" if have.family == "rpm" else "apt-get"
     if data["cdh_repository_url"]:
-        target = shlex.quote(operations.exact_name(have.family, name, data["cdh_version"]))
+        target = shlex.quote(exact_name(have.family, name, data["cdh_version"]))
         commands = {
             "apt-get": ("apt-get update", f"apt-get install -y {target}"),
             "dnf": (f"dnf install -y --refresh {target}",),

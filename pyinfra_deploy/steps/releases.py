@@ -2,26 +2,18 @@
 
 import json
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from dataclasses import asdict, fields, replace
 from datetime import UTC, datetime
 from typing import Any
 
-from pyinfra.api.facts import FactBase
-
-from pyinfra_deploy import operations
-from pyinfra_deploy.facts import Content, InstalledPackage
+from pyinfra_deploy.facts import observe, pairs_in
+from pyinfra_deploy.inventory.current import host_data
 from pyinfra_deploy.inventory.data import package_name
 from pyinfra_deploy.record.history import KEPT_ATTEMPTS, KEPT_PACKAGES, History, Release, Result
-from pyinfra_deploy.record.revision import record_in
 from pyinfra_deploy.remote import script
-from pyinfra_deploy.remote.comparison import Question, ask_at_once, known
-from pyinfra_deploy.remote.repository import NAME
+from pyinfra_deploy.remote.questions import ask_once
 
-DIRECTORY = f"/var/lib/{NAME}-releases"
-RECORD = f"{DIRECTORY}/revision.json"
-# Like the data, and unlike DIRECTORY, it outlasts a removal.
-DATA_ID = f"/var/lib/{NAME}-data-id"
 FILE = re.compile(r"[0-9a-f]{64}\.(deb|rpm)")
 
 
@@ -69,67 +61,28 @@ def timestamp(moment: datetime) -> str:
     return moment.astimezone(UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
 
 
-class KeptReleases(FactBase[tuple[str, tuple[Release, ...]]]):
-    """When the host's package was installed, and the entries of its record."""
-
-    def command(self) -> str:
-        """Print the time, the names of the kept files, and the record."""
-        return script.command("releases-read.sh", DIRECTORY)
-
-    def process(self, output: list[str]) -> tuple[str, tuple[Release, ...]]:
-        """Return the parsed lines."""
-        seconds, *files = output[0].split()
-        return timestamp(datetime.fromtimestamp(int(seconds), UTC)), tuple(releases_in("\n".join(output[1:]), files))
-
-    @staticmethod
-    def default() -> tuple[str, tuple[Release, ...]]:
-        """Return the value for a host that prints nothing."""
-        return "", ()
-
-
-class _Text(FactBase[str]):
-    """The text of a file."""
-
-    def command(self, path: str) -> str:
-        """Print the file."""
-        return script.command("settings-read.sh", path)
-
-    default = str  # for a missing file
-
-
-def history_questions(data: Mapping[str, Any]) -> list[Question]:
-    """Return what read_history asks."""
-    name = package_name(data)
-    installed: Question = InstalledPackage, {"manager": data["cdh_manager"], "package": name}
-    return [
-        installed,
-        (Content, {"package": name}),
-        (KeptReleases, {}),
-        *((_Text, {"path": path}) for path in (RECORD, DATA_ID)),
-    ]
-
-
-def read_history(data: Mapping[str, Any]) -> History:
+def read_history() -> History:
     """Return the history of the current host."""
-    name = package_name(data)
-    ask_at_once(history_questions(data))
-    have = operations.installed(data["cdh_manager"], name)
-    time, recorded = known(KeptReleases)
+    state = observe()
+    have = state.package
+    first, _, text = state.releases.partition("\n")
+    seconds, *files = first.split()
     history = History(
         family=have.family,
-        recorded=recorded,
+        recorded=tuple(releases_in(text, files)),
         partial=have.partial,
-        record=record_in(known(_Text, path=RECORD)),
-        data_id=script.one_line(known(_Text, path=DATA_ID)),
+        record=state.record,
+        data_id=state.data_id,
     )
     if not (have.version or have.other):
         return history
+    content = pairs_in(ask_once("content.sh", have.other)) if have.other else state.content
     installed = Release(
-        name=script.one_line(have.other or name),
-        version=script.one_line(have.version or have.other_version),
+        name=have.other or package_name(host_data()),
+        version=have.any_version,
         family=have.family,
-        time=time,
+        time=timestamp(datetime.fromtimestamp(int(seconds), UTC)),
         result=Result.FOUND,
-        digest=known(Content, package=have.other or name).get(have.family, ""),
+        digest=content.get(have.family, ""),
     )
     return replace(history, installed=installed)

@@ -18,6 +18,7 @@ from tests.support.containers.bare import CONSUL_MIRROR, bare_image, serving_dow
 from tests.support.first_boot import containers
 from tests.support.first_boot.archives import NAME
 from tests.support.first_boot.consul_rpm import write_rpm_archive
+from tests.support.observing import reading
 from tests.support.programs.consul_archive import write_archive
 from tests.support.proxy import proxy_to
 
@@ -97,8 +98,8 @@ def test_unknown_extra_package_stops_before_our_package(fleet, downloads):
 def test_next_deploy_completes_the_hosts_and_a_further_one_changes_nothing(fleet, downloads):
     choose(fleet, downloads)
     assert all(changes(fleet, "deploy"))
-    for host, family in zip(fleet.hosts, ("deb", "rpm"), strict=True):
-        assert host.output(script.command("pinned.sh", family)) == VERSION
+    for host in fleet.hosts:
+        assert host.output(reading("read_pin")) == VERSION
         assert "max-size" in host.output("cat /etc/docker/daemon.json")
         assert host.output("consul-docker-host docker-dns status") == "docker-dns: on"
 
@@ -108,11 +109,11 @@ def test_compose_comes_only_on_request_and_docker_keeps_running(fleet, downloads
     host.run(RECOMMENDING_DEB)
     assert "Inst docker-compose " in host.output("apt-get --simulate install /tmp/small.deb")
     host.run(script.command("install.sh", "deb", "--without-compose", "/tmp/small.deb"))
-    assert host.output(script.command("compose.sh")) == "missing"
+    assert host.output(reading("read_compose")) == "missing"
     start = "systemctl show --property=InvocationID docker"
     before = host.output(start)
     host.run(script.command("programs-install.sh", CONSUL_MIRROR, VERSION, downloads.fingerprint, "compose"))
-    assert (host.output(script.command("compose.sh")), host.output(start)) == ("", before)
+    assert (host.output(reading("read_compose")), host.output(start)) == ("", before)
 
 
 def test_a_new_key_of_the_repository_reaches_the_hosts_and_consul_keeps_running(fleet, downloads, tmp_path):

@@ -10,8 +10,8 @@ import pytest
 from consul_docker_host.core.run import run
 from consul_docker_host.testbed.consul import package_tree
 from consul_docker_host.testbed.consul_binary import VERSION, consul_binary
+from pyinfra_deploy.clusters.lock import KEY
 from pyinfra_deploy.facts import APPLIED, SETTINGS_FILE
-from pyinfra_deploy.steps.lock import KEY
 from tests.deploy.kit import USER, changes, fleet_of, pids, pyinfra, ready_ssh_image, trouble, waves
 from tests.support.cluster import API
 from tests.support.members import DIRECTORY, as_root, voters

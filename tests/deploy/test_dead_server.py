@@ -3,7 +3,6 @@
 The newer package of Consul has the tests' one program, and restarts the agent as HashiCorp's package does.
 """
 
-import json
 import shlex
 
 import pytest
@@ -14,11 +13,11 @@ from consul_docker_host.testbed.consul_binary import VERSION, consul_binary
 from consul_docker_host.testbed.distributions import Family
 from consul_docker_host.testbed.lab import power_on, shut_down
 from consul_docker_host.testbed.speed import scaled
-from pyinfra_deploy.remote import script
 from tests.deploy.kit import fleet_of, pids, waves
 from tests.install import compose_kit
 from tests.support.containers.application import load_application, ready_with_ssh
 from tests.support.inventory import write_group_data
+from tests.support.observing import agent_value
 from tests.support.packages import NAME, Installer, built_package
 
 pytestmark = [pytest.mark.long, pytest.mark.sequence, pytest.mark.timeout(1200)]
@@ -78,7 +77,7 @@ def follow(fleet, result):
 
 
 def autopilot(fleet, report):
-    return json.loads(fleet.server.output(script.agent_command("api", f"operator/autopilot/{report}")) or "{}")
+    return agent_value(fleet.server.output, "api", f"operator/autopilot/{report}") or {}
 
 
 def lose_last_server(fleet):

@@ -15,8 +15,8 @@ from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.lab import Lab
 from consul_docker_host.testbed.speed import scaled
 from host_program.consul import releases
+from pyinfra_deploy.clusters.lock import KEY, SECONDS
 from pyinfra_deploy.facts import APPLIED
-from pyinfra_deploy.steps.lock import KEY, SECONDS
 from tests.deploy.kit import NO_ANSWER, USER, Fleet, fleet_of, keyring, of, pids, ready_ssh_image, waves
 from tests.support.cluster import API
 from tests.support.packages import ADDRESS, NAME

@@ -11,7 +11,7 @@ import pytest
 from consul_docker_host.core.workspace import ROOT
 from consul_docker_host.testbed.lab import Lab
 from consul_docker_host.testbed.speed import scaled
-from pyinfra_deploy.steps.lock import KEY
+from pyinfra_deploy.clusters.lock import KEY
 from tests.deploy.kit import DEPLOY_SECONDS, USER, Fleet, fleet_of, of, ready_ssh_image, trouble
 from tests.support.cluster import API
 from tests.support.packages import NAME

@@ -10,7 +10,7 @@ from contextlib import contextmanager
 
 import pytest
 
-from pyinfra_deploy.steps import releases
+from pyinfra_deploy.facts import DATA_ID, RELEASES
 from tests.deploy.kit import CDH, pids
 from tests.install.shop_site import DEPLOY, GUIDE, site
 from tests.support.containers.database import REGISTRY
@@ -76,7 +76,7 @@ def build(site, version, tag):
 def forget_deploys(site):
     """Leave the hosts as an installation with apt does, which keeps no package and no record."""
     for host in (site.server, *site.clients):
-        host.run(["rm", "-rf", releases.DIRECTORY, releases.DATA_ID])
+        host.run(["rm", "-rf", RELEASES, DATA_ID])
 
 
 def has(site, result, text):

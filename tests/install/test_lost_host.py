@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 
 import pytest
 
-from pyinfra_deploy.steps.releases import RECORD
+from pyinfra_deploy.facts import RECORD
 from tests.install.shop_site import DEPLOY, bare_site, step_with
 from tests.support.packages import NAME
 

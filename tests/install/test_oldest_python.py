@@ -9,6 +9,7 @@ from consul_docker_host.core.workspace import ROOT
 from pyinfra_deploy.remote import script
 from tests.install import compose_kit
 from tests.support.containers.application import PROGRAM
+from tests.support.observing import agent_value, reading_applications
 from tests.support.packages import DIG, NAME
 from tests.support.programs import pythons
 
@@ -73,15 +74,14 @@ def test_the_scripts_of_the_deploy_answer(sites):
     def answer(command, stdin=""):
         return sites[0].host.output(f"echo '{stdin}' | {command}", seconds=120)
 
-    env_file = (script.HOST_PROGRAM / "applications/env_file.py").read_text()
-    assert json.loads(answer(script.command("applications.py", env_file), "{}"))["started"] == ["shop"]
+    assert json.loads(answer(reading_applications()))["started"] == ["shop"]
     # Lines of progress may precede the report.
     printed = answer(script.command("healthy.py", "60", "[]", "[]"))
     assert json.loads(printed[re.search(r"(?m)^\{", printed).start() :])["ok"]
     logins = json.dumps({"registry.example": {"auth": "YTpi"}})
     assert answer(script.command("logins.py", "compare"), logins).split() == ["asked", "registry.example"]
     assert json.loads(answer(script.command("pull.py", "10"), "{}")) == []
-    assert json.loads(answer(script.agent_command("api", "status/peers"))) == [f"{sites[0].host.address()}:8300"]
+    assert agent_value(answer, "api", "status/peers") == [f"{sites[0].host.address()}:8300"]
 
 
 def test_the_python_inside_packer_s_script_accepts_a_healthy_host(sites):

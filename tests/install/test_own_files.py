@@ -7,7 +7,7 @@ import pytest
 
 from consul_docker_host.testbed.distributions import Family
 from consul_docker_host.testbed.images import execute, put_bytes, put_file, temporary_container
-from pyinfra_deploy.facts import InstalledPackage
+from pyinfra_deploy.facts import installed_in
 from pyinfra_deploy.remote import script
 from tests.support.overlay import write_overlay
 from tests.support.packages import NAME
@@ -136,8 +136,8 @@ def test_a_path_that_an_upgrade_adds_keeps_its_latest_content_after_the_purge(sy
     for version in VERSIONS[:3]:
         system.install(version, packages[version])
         system.verify()
-    told = system.run("sh", "-c", script.command("installed.sh", "", "acme-host")).splitlines()
-    assert InstalledPackage().process(told).kept == (ODD, DAEMON)
+    told = system.run("sh", "-c", script.command("installed.sh", "", "acme-host"))
+    assert installed_in(told).kept == (ODD, DAEMON)
     system.write(DAEMON)
     system.purge_all()
     system.run("sh", "-c", f"! ls -d {UNUSED} /var/lib/{NAME} | grep .")

@@ -1,5 +1,6 @@
 """A host with two networks is upgraded from the last release, and looked at from a machine on each network."""
 
+import json
 import sys
 from dataclasses import astuple, dataclass
 
@@ -8,10 +9,11 @@ import pytest
 from consul_docker_host.core.run import run
 from consul_docker_host.testbed import lab as testbed
 from host_program.firewall.private_ports import Port
+from pyinfra_deploy.facts import Stored
 from pyinfra_deploy.observing import closed_ports
-from pyinfra_deploy.remote.plan_facts import StoredApplications
 from tests.install import compose_kit
 from tests.install.compose_kit import SECRETS
+from tests.support.observing import reading_applications
 from tests.support.packages import NAME, wait_for_consul
 from tests.support.releases import export_last_release
 
@@ -167,7 +169,7 @@ def lines_in(output):
 
 
 def planned_by_deploy(host):
-    stored = StoredApplications().process(host.output(f"echo {{}} | {StoredApplications().command()}").splitlines())
+    stored = Stored(**json.loads(host.output(reading_applications())))
     return [Port(*astuple(each)[1:]).opened for each in closed_ports.of_containers(stored, "shop")]
 
 

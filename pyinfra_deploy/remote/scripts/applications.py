@@ -1,7 +1,6 @@
 """applications.py ENV_FILE: prints as JSON what the host's applications have; ENV_FILE is the source of env_file.py.
 
-Standard input has, by application, the SHA-256 of each variable in the secrets file that it is to get. The answer has
-no secret, and only salted digests. It reads only Docker and files, so that it works with every release.
+The answer has no secret, and only salted digests. It reads only Docker and files, so that it works with every release.
 """
 
 from __future__ import annotations
@@ -163,14 +162,10 @@ def published_ports(containers: list[dict[str, Any]], name: str) -> dict[str, An
     return services
 
 
-def compare_secrets(env_file: ModuleType, name: str, wanted: dict[str, str]) -> dict[str, list[str]]:
-    """Return the names of the variables that would change, and of those that have a value now."""
-    values = {each.name: each.value for each in env_file.entries(read(SECRETS / f"{name}.env"))}
-    digests = {key: hashlib.sha256(text.encode(errors="surrogateescape")).hexdigest() for key, text in values.items()}
-    return {
-        "changed": sorted(key for key in {*digests, *wanted} if digests.get(key) != wanted.get(key)),
-        "filled": sorted(key for key, text in values.items() if text.strip()),
-    }
+def filled_variables(env_file: ModuleType, path: Path) -> list[str]:
+    """Return the variables of a secrets file that have a value."""
+    values = {each.name: each.value for each in env_file.entries(read(path))}
+    return sorted(key for key, text in values.items() if text.strip())
 
 
 def past_secrets(env_file: ModuleType, name: str) -> dict[str, Any]:
@@ -196,7 +191,6 @@ def main(source: str) -> None:
     """Print the answer."""
     env_file = sys.modules["env_file"] = ModuleType("env_file")
     exec(source, vars(env_file))  # noqa: S102 - the deploy's own source
-    wanted = json.load(sys.stdin)
     index = json.loads(read(SHIPPED / "index.json") or "[]")
     storage = Storage({each["name"]: each["data"] for each in index})
     with_secrets = (*SECRETS.glob("*.env"), *STATE.glob("*.watched"), *PAST.glob("*.json"))
@@ -207,7 +201,7 @@ def main(source: str) -> None:
         "open_ports": {name: published_ports(storage.containers, name) for name in started if name not in closed},
         "data": {name: data for name in sorted(storage.projects()) if (data := storage.data_of(name))},
         "resumable": storage.resumable(),
-        "secrets": {name: compare_secrets(env_file, name, digests) for name, digests in wanted.items()},
+        "filled": {path.stem: filled_variables(env_file, path) for path in SECRETS.glob("*.env")},
         "watched": {path.stem: read(path).splitlines() for path in STATE.glob("*.watched")},
         "variables": {path.stem: read(path) for path in SHIPPED.glob("*.variables")},
         "index": index,

@@ -1,5 +1,4 @@
 #!/bin/sh
-# compose.sh: prints "missing" if the host has Docker, but not Compose 2.
 # compose.sh FAMILY: installs Compose 2 from the host's repositories, or fails with the remedy.
 . ./managers.sh
 
@@ -43,10 +42,6 @@ add_any() {
     return 1
 }
 
-if [ $# -eq 0 ]; then
-    ! command -v docker >/dev/null || has_compose || echo missing
-    exit 0
-fi
 add_any "$1" && exit
 [ "$1" = deb ] && unlocked apt-get update && add_any deb && exit
 echo "the applications need Docker Compose 2, which cannot be installed from the repositories of" \

@@ -1,7 +1,6 @@
 #!/bin/sh
-# left.sh: prints "asked", and then a line for each program that a removal leaves on this host: its
-# name, and the addresses at which it serves other hosts.
-echo asked
+# left.sh: prints a line for each program that a removal leaves on this host: its name, and the
+# addresses at which it serves other hosts.
 for name in consul dnsmasq dockerd; do
     command -v "$name" >/dev/null || [ -x "/usr/sbin/$name" ] || continue
     open=$(

@@ -11,9 +11,9 @@ from dataclasses import dataclass
 
 import pytest
 
-from pyinfra_deploy.remote import script
 from tests.host.existing import DATA, EXTENDED, LIBRARY, OWN, SITE, UPLINK, existing_host
 from tests.host.healthy import ADDRESS
+from tests.support.observing import agent_value
 
 pytestmark = pytest.mark.long
 
@@ -146,7 +146,7 @@ def test_the_api_is_found_and_stays_as_private_as_it_was(existing, name):
     assert re.search(r"ports.serf_lan +8301  \(agent\)", existing.run("consul-docker-host config"))
     assert python(existing, REGISTER) == "web"
     assert f"{UPLINK}:8301" in existing.run("consul-docker-host consul members")
-    assert json.loads(existing.run(script.agent_command("itself")))["address"] == UPLINK
+    assert agent_value(existing.run, "itself")["address"] == UPLINK
 
 
 def test_a_line_adds_the_address_to_a_socket(existing):

@@ -1,6 +1,5 @@
-"""The answers of host_program/cli/deploy.py on a fake host, as scripts/agent.py prints them."""
+"""The answers of host_program/cli/deploy.py on a fake host."""
 
-import json
 from dataclasses import dataclass
 from http import HTTPStatus
 
@@ -8,6 +7,7 @@ from tests.support.simulation.cluster import Cluster
 from tests.support.simulation.host import Host
 
 SESSION = "00000000-0000-4000-8000-000000000000"
+NO_LEADER = {"state": "refused", "text": "No cluster leader 500"}
 
 
 @dataclass
@@ -24,48 +24,48 @@ class Agent:
     def api(self, path):
         """Drop an answer with another status, as the hosts of 0.6.0 do."""
         status, body = self.cluster.get(self.host, path)
-        return json.dumps(body) if status == HTTPStatus.OK else ""
-
-    def api_each(self, *paths):
-        return [line for path in paths for line in (path, self.api(path)) if line]
+        return {"value": body} if status == HTTPStatus.OK else {}
 
     def itself(self):
         host = self.host
         identity = {"node": host.name, "address": host.address, "datacenter": "dc1", "role": host.role or "client"}
-        return json.dumps({**identity, "consul": host.consul.partition("-")[0], "joined": self.has_leader})
+        return {"value": {**identity, "consul": host.consul.partition("-")[0], "joined": self.has_leader}}
 
     def gossip_look(self, _key_file):
         """Answer for an inventory without a key; `init` and `join` encrypt the gossip."""
-        return "closed" if self.host.role else ""
+        return {"state": "closed"} if self.host.role else {}
 
     def membership(self):
-        return "member" if self.host.role else "alone"
+        return {"state": "member" if self.host.role else "alone"}
 
     def seen(self, _seconds, *nodes):
         states = {host.name: "alive" if host.is_up else "has failed" for host in self.cluster.members}
         names = [node.partition("@")[0] for node in nodes if self.has_leader]
-        return "\n".join(f"{name} {states.get(name, 'is not a member')}" for name in names)
+        return {"value": {name: states.get(name, "is not a member") for name in names}}
 
     def lock(self, _key, _name, _seconds, who):
         if not self.has_leader:
-            return ""
+            return {}
         if self.cluster.lock:
-            return f"taken {self.cluster.lock}"
+            return {"state": "taken", "text": self.cluster.lock}
         self.cluster.lock = who
-        return f"held {SESSION}"
+        return {"state": "held", "text": SESSION}
 
     def renew(self, _key, _name, _seconds, _who, session):
-        return f"held {session}" if self.has_leader else "refused No cluster leader 500"
+        return {"state": "held", "text": session} if self.has_leader else NO_LEADER
 
     def destroy(self, _session):
         if not self.has_leader:
-            return "500"
+            return {"value": 500}
         self.cluster.lock = ""
-        return "200"
+        return {"value": 200}
 
     def hand_over(self):
         self.cluster.elect(resigning=self.host)
-        return ""
+        return {}
 
     def revoke(self):
-        return "revoked" if self.has_leader else "refused No cluster leader 500"
+        return {"state": "revoked"} if self.has_leader else NO_LEADER
+
+    def outdated(self):
+        return {"value": []}

@@ -1,9 +1,10 @@
 """What the scripts of pyinfra_deploy/remote/scripts/ do and print on a fake host."""
 
 import base64
+import functools
 import json
 import re
-from collections.abc import Callable
+import shlex
 from dataclasses import dataclass
 from pathlib import PurePath
 
@@ -28,12 +29,11 @@ class ScriptError(Exception):
 
 @dataclass
 class Scripts:
-    """Each method is the script or program of its name; ``text_of`` returns the real script that the deploy sends."""
+    """Each method is the script, program or function of observe.sh of its name."""
 
     world: World
     host: Host
     stdin: bytes
-    text_of: Callable[[str], str]
 
     @property
     def cluster(self) -> Cluster:
@@ -55,12 +55,6 @@ class Scripts:
     def id(self, _option):
         return "0"
 
-    def set(self, _option):
-        """Do nothing, because the first failure always ends a command."""
-
-    def printf(self, _format, mark):
-        return ["", mark]
-
     def cat(self, direction, path):
         return self.host.write(path, self.stdin) if direction == ">" else self._content(path)
 
@@ -71,9 +65,15 @@ class Scripts:
     def if_python_sh(self, name, *arguments):
         return self.run(name, *arguments)
 
+    read_by_python = if_python_sh
+
+    def observe_sh(self, *members):
+        calls = map(_words_of, members)
+        return json.dumps({name: self.run(*call).decode().rstrip("\n") for name, *call in calls})
+
     # Files
 
-    def settings_read_sh(self, path):
+    def read_text(self, path):
         return self.host.read(path)
 
     def settings_write_sh(self, path, digest):
@@ -94,8 +94,11 @@ class Scripts:
     def unset_sh(self, path, *names):
         return [name for name in names if name not in self.host.variables(path)]
 
-    def placed_sh(self, *_paths):
-        return self.host.consul and "group|consul"
+    def read_files(self, *_paths):
+        """Print nothing, because no inventory names a secret of Consul or a repository."""
+
+    def read_group(self, name):
+        return self.host.consul and name
 
     def free_space_sh(self, _directory, _kib):
         """Succeed, because the disk is never full."""
@@ -106,7 +109,7 @@ class Scripts:
     def received_sh(self, path, digest):
         _verified(self._content(path), digest)
 
-    def releases_read_sh(self, directory):
+    def read_releases(self, directory):
         names = sorted(path.rpartition("/")[2] for path in self.host.files_in(directory))
         return [f"{self.host.installed_at} {' '.join(names) or '*'}", self.host.read(f"{directory}/history.json")]
 
@@ -124,32 +127,34 @@ class Scripts:
 
     # Packages
 
-    def installed_sh(self, _manager, package):
+    def read_installed(self, _manager, package):
         host = self.host
         if package == PACKAGE and host.is_partial:
             return [host.family, f"partial {host.version}"]
         return [host.family, {PACKAGE: host.package_version, "consul": host.consul}[package]]
 
-    def old_package_sh(self):
+    def read_old_package(self):
         """Print nothing, because every build is of this release."""
 
-    def content_sh(self, _package):
+    def read_content(self, _package):
         build = self.host.build
         if build and self.host.family == RPM:
             return f"rpm {sha256(build.rpm_header)}"
         return build and f"deb {sha256(build.md5sums.encode())}"
 
+    content_sh = read_content
+
     def digests_sh(self, family, _package):
         build = self.host.build
         return build and (build.sha256sums if family == RPM else build.md5sums)
 
-    def pinned_sh(self, _family):
+    def read_pin(self):
         return self.host.pin
 
-    def compose_sh(self):
+    def read_compose(self):
         return self.host.programs == {"docker"} and "missing"
 
-    def programs_found_sh(self):
+    def read_programs(self):
         host = self.host
         found = {
             "engine": host.programs & {"docker", "podman"},
@@ -157,7 +162,7 @@ class Scripts:
             "consul": host.consul,
             "new-docker": host.has_new_docker,
         }
-        return ["asked", *filter(found.get, found)]
+        return list(filter(found.get, found))
 
     def programs_plan_sh(self, _family, url, _version, *programs):
         if "compose" in programs and "podman" in self.host.programs:
@@ -176,6 +181,9 @@ class Scripts:
 
     def key_state_sh(self, _deb_url, _rpm_url, keys, *_verify):
         return self.host.consul_key not in {"", keys} and "outdated /usr/share/keyrings/hashicorp-archive-keyring.gpg"
+
+    def read_key_state(self, *arguments):
+        return self.key_state_sh(*arguments)
 
     def key_renew_sh(self, _deb_url, _rpm_url, keys):
         self.host.consul_key = keys
@@ -231,23 +239,27 @@ class Scripts:
         self.rm("-f", *self.host.files_in(RECORDS))
 
     def left_sh(self):
-        return ["asked", *(["consul "] if self.host.consul else []), "dockerd "]
+        return [*(["consul "] if self.host.consul else []), "dockerd "]
 
     # Consul
 
-    def agent_py(self, action, *arguments):
-        method = getattr(Agent(self.host, self.cluster), action.replace("-", "_"))
-        return self.host.build and method(*arguments)
+    def agent_sh(self, _program):
+        return self.read_agent(_program, self.stdin)
 
-    def member_sh(self, _directory):
+    def read_agent(self, _program, requests):
+        agent = Agent(self.host, self.cluster)
+        calls = ((each["action"].replace("-", "_"), each.get("arguments", ())) for each in json.loads(requests))
+        return self.host.build and json.dumps([getattr(agent, action)(*arguments) for action, arguments in calls])
+
+    def read_member(self, _directory):
         record = json.dumps({"role": self.host.role, "datacenter": "dc1"})
-        return ["asked", self.cluster.ca_digest, "complete", record] if self.host.role else "asked"
+        return self.host.role and [self.cluster.ca_digest, "complete", record]
 
-    def signs_sh(self):
-        return ["asked", *(["runs Consul"] if self.host.role or (self.host.build and self.host.consul) else [])]
+    def read_signs(self):
+        return (self.host.role or (self.host.build and self.host.consul)) and "runs Consul"
 
-    def server_sh(self):
-        return ["asked", "server" if self.host.role == "server" else ""]
+    def read_server(self):
+        return self.host.role == "server" and "server"
 
     def token_sh(self, *options):
         if self.host.role != "server" or not self.cluster.leader:
@@ -263,16 +275,13 @@ class Scripts:
         self.world.clusters[digest].join(self.host, role)
         self.host.apply()
 
-    def started_sh(self):
+    def read_agent_start(self):
         return ["ActiveState=active", f"InvocationID={self.host.agent_starts}"]
-
-    def outdated_sh(self):
-        return json.dumps({"value": []})
 
     # Applications
 
-    def applied_sh(self, mark, *paths):
-        return ["asked", *(sorted(self.host.unapplied.intersection(paths)) if self.host.build else [mark])]
+    def read_unapplied(self, mark, *paths):
+        return sorted(self.host.unapplied.intersection(paths)) if self.host.build else [mark]
 
     def apply_sh(self, _mark, *_options):
         self.host.apply()
@@ -280,7 +289,7 @@ class Scripts:
             raise ScriptError(problem)
         self.host.unapplied.clear()
 
-    def check_sh(self, _program):
+    def read_check(self):
         return self.host.build and json.dumps(check_of(self.host, self.cluster))
 
     def healthy_py(self, seconds, may, must, _pull):
@@ -305,13 +314,16 @@ class Scripts:
             "resumable": self.host.resumable(),
             "started": sorted(host.containers),
             "data": {name: [f"volume {name}_data"] for name in sorted(host.volumes)},
-            "secrets": {name: self._compare_secrets(name, each) for name, each in json.loads(self.stdin).items()},
+            "filled": {PurePath(path).stem: self._filled(path) for path in host.files_in(SECRETS)},
             "index": host.build.index if host.build else [],
             "built_in": host.build.built_in if host.build else {},
         }
         paths = (*host.files_in(SECRETS), *host.files_in(PAST_SECRETS))
         answer["past"] = {name: self._past_secrets(name) for name in {PurePath(path).stem for path in paths}}
         return json.dumps(answer)
+
+    def _filled(self, path):
+        return sorted(key for key, value in self.host.variables(path).items() if value)
 
     def _past_secrets(self, name):
         text = self.host.read(f"{PAST_SECRETS}{name}.json")
@@ -322,12 +334,6 @@ class Scripts:
         time = self.host.written_at.get(path, 0)
         held = {key: (sha256(f"{salt}{digest}".encode()), time) for key, digest in digests.items()}
         return {"text": text, "salt": salt, "held": held}
-
-    def _compare_secrets(self, name, wanted):
-        values = self.host.variables(f"{SECRETS}{name}.env")
-        digests = {key: sha256(value.encode()) for key, value in values.items()}
-        changed = sorted(key for key in {*digests, *wanted} if digests.get(key) != wanted.get(key))
-        return {"changed": changed, "filled": sorted(key for key, value in values.items() if value)}
 
     def pull_py(self, _seconds):
         missing = []
@@ -340,6 +346,9 @@ class Scripts:
     def images_sh(self):
         images = {name: each.application.image for name, each in self.host.containers.items()}
         return [f"container {name} {image} sha256:{sha256(image.encode())}" for name, image in images.items()]
+
+
+_words_of = functools.lru_cache(maxsize=256)(shlex.split)
 
 
 def _verified(content: bytes, digest: str) -> bytes:

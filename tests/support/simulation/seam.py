@@ -39,7 +39,6 @@ MODULES = {
     "started_as": "consul_docker_host.core.invocation",
     "read_project": "pyinfra_deploy.inventory.project",
     "command": "pyinfra_deploy.remote.script",
-    "agent_command": "pyinfra_deploy.remote.script",
     "text_of": "pyinfra_deploy.remote.script",
     "one_line": "pyinfra_deploy.remote.script",
     "printable": "pyinfra_deploy.remote.script",
@@ -117,7 +116,6 @@ class Deploy:
             Pool: lambda _size: SimpleNamespace(spawn=operator.call, join=lambda: None, kill=self.world.end_moment),
             # A script travels as its name, which saves quoting and parsing its text.
             real.command: lambda *words: json.dumps(words),
-            real.agent_command: lambda *words: json.dumps(("agent.py", *words)),
             real.text_of: str,
             **self._cached(PURE),
             **self.local_files,
@@ -155,7 +153,7 @@ def _execute(connector, deploy: Deploy, command, source, **_arguments):
     world = deploy.world
     host = world.reached_as(connector.host.name)
     world.trace.round_trips[host.name] += 1
-    scripts = Scripts(world, host, source.read() if source else b"", deploy.real.text_of)
+    scripts = Scripts(world, host, source.read() if source else b"")
     lines = (command if isinstance(command, str) else command.get_raw_value()).splitlines()
     connector.complaint = ""
     try:

@@ -10,6 +10,7 @@ PRELUDE = """
 import pyinfra_cli, json, sys
 from pathlib import Path
 from pyinfra_deploy import drive
+import tests.support.fake_hosts
 """
 
 

@@ -13,9 +13,11 @@ from tests.unit.pyinfra_deploy.ssh.test_session import small_deb
 
 pytestmark = pytest.mark.slow
 
-# pyinfra's own stand-ins for hosts; these say that dpkg is theirs, and nothing else.
+# pyinfra's own stand-ins for hosts; these say that they have dpkg and run Consul, and nothing else.
 INVENTORY = """
-data = {"cdh_packages": PACKAGES, "fake_delay": 0, "fake_delay_jitter": 0, "fake_responses": {"installed.sh": "deb"}}
+import tests.support.fake_hosts
+data = {"cdh_packages": PACKAGES, "fake_delay": 0, "fake_delay_jitter": 0, "fake_responses": {"read_installed": "deb"}}
+data["fake_responses"]["read_signs"] = "runs Consul"
 data["cdh_secure_cluster"] = False
 servers = (["@fake/s1", "@fake/s2"], data | {"cdh_role": "server"})
 clients = ([("@fake/c1", {"cdh_datacenter": "eu-1"}), "@fake/c2"], data)

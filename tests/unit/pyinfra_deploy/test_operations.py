@@ -4,15 +4,9 @@ from pathlib import Path
 
 from pyinfra_deploy.facts import Installed
 from pyinfra_deploy.inventory.index import package_version
-from pyinfra_deploy.operations import (
-    BEGIN,
-    END,
-    changed_lines,
-    is_fine,
-    is_version,
-    local_package,
-    with_block,
-)
+from pyinfra_deploy.remote.check_report import is_fine
+from pyinfra_deploy.steps.files import BEGIN, END, changed_lines, with_block
+from pyinfra_deploy.steps.package import is_version, local_package
 
 
 def test_foreign_lines_stay_and_ours_come_last() -> None:

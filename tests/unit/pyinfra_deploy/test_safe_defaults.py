@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from consul_docker_host.core.run import TERMINAL
-from pyinfra_deploy.operations import with_block
+from pyinfra_deploy.steps.files import with_block
 from tests.support.simulation.fleet import SimulatedFleet
 from tests.support.simulation.host import SECRETS, SETTINGS
 from tests.support.simulation.judged import JudgedFleet
@@ -209,7 +209,7 @@ def test_a_host_of_a_manually_configured_cluster_prevents_a_new_one(tmp_path, mo
         fleet.hosts[host].write(SETTINGS, b"RETRY_JOIN=192.0.2.1\n")
     else:
         signs = {host: ["has data of Consul in /opt/consul"]}
-        monkeypatch.setattr(Scripts, "signs_sh", lambda self: ["asked", *signs.get(self.host.name, ())])
+        monkeypatch.setattr(Scripts, "read_signs", lambda self: list(signs.get(self.host.name, ())))
     # A new server would have no key for that cluster.
     code, text = (0, 'ROLE="server"') if host == "s1" else (1, "s1: a new host joins no cluster without a gossip key")
     assert text in ends(code, fleet.deploy(dry=True, limit="s1")).text

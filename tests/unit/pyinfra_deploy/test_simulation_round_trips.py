@@ -11,4 +11,4 @@ def test_an_unchanged_deploy_needs_no_further_round_trip(tmp_path):
     assert fleet.deploy().code == 0
     assert fleet.world.snapshot() == before
     # The first server is also asked whether there is a new package, and for the list of members.
-    assert fleet.world.trace.round_trips == {"s1": 10, "s2": 5, "s3": 5, "a": 4, "b": 4}
+    assert fleet.world.trace.round_trips == {"s1": 8, "s2": 4, "s3": 4, "a": 3, "b": 3}

@@ -5,7 +5,8 @@ import pytest
 from pyinfra_deploy.clusters import cluster
 from pyinfra_deploy.clusters.cluster import NoTokenError, entry_for, invited, mixed_mistakes
 from pyinfra_deploy.inventory.instructions import KEY, Entry, Instructions
-from pyinfra_deploy.steps.cluster import Member, NewToken
+from pyinfra_deploy.remote.agent import Reply
+from pyinfra_deploy.steps.cluster import Member
 
 NEW, OURS, THEIRS = Member(), Member(cluster="ours", role="server"), Member(cluster="theirs", role="server")
 FORMING = Member(cluster="ours", role="server", is_forming=True)
@@ -53,10 +54,9 @@ def test_every_host_of_a_secure_datacenter_needs_a_way_to_join():
 def test_each_role_gets_its_own_token_which_is_revoked_also_after_an_interruption(monkeypatch):
     revoked, entry = [], Entry(servers=("a",))
 
-    def first_answer(_servers, fact, _tell, *, stdin, role=""):
-        return f"of-{role}" if fact is NewToken else revoked.append(stdin.strip()) or True
-
-    monkeypatch.setattr(cluster, "first_answer", first_answer)
+    monkeypatch.setattr(cluster, "first_answer", lambda _servers, question: question())
+    monkeypatch.setattr(cluster, "ask_script", lambda *words: ["of-server" if "--server" in words else "of-client"])
+    monkeypatch.setattr(cluster, "request", lambda _action, key: revoked.append(key) or Reply(state="revoked"))
     hosts = {
         "b": {KEY: Instructions(entry=entry), "cdh_role": "server"},
         "x": {KEY: Instructions(entry=entry)},

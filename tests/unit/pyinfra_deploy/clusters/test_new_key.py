@@ -3,6 +3,7 @@
 import base64
 import subprocess
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -13,32 +14,12 @@ from pyinfra_deploy.clusters.new_key import key_file, make_keys, use_made_keys, 
 from pyinfra_deploy.inventory.data import mistakes
 from pyinfra_deploy.outcome import Outcome, State
 from pyinfra_deploy.planning.waves import by_datacenter
-from pyinfra_deploy.remote.script import UnusableHostError
-from pyinfra_deploy.steps.gossip import ConsulSigns, Membership
+from pyinfra_deploy.remote.agent import Reply
 from tests.unit.pyinfra_deploy.kit import stop_of
 
 SERVER = {"cdh_role": "server", "cdh_bootstrap_expect": 1}
 RUNS = ["runs Consul", "has data of Consul in /opt/consul"]
 SILENT = "does not answer"
-
-
-class Opened:
-    """Answers as a session does: signs by host, and its membership, which may be an error."""
-
-    def __init__(self, answers: dict[str, tuple[list[str], object]]) -> None:
-        self.answers = answers
-
-    def fact(self, host: str, fact: type[Any]) -> object:
-        """Return the host's answer."""
-        signs, membership = self.answers.get(host, ([], ""))
-        if isinstance(membership, AssertionError):
-            raise membership
-        if fact is ConsulSigns:
-            return signs
-        assert fact is Membership
-        if isinstance(membership, Exception):
-            raise membership
-        return membership
 
 
 @pytest.fixture
@@ -60,10 +41,21 @@ def made(
     """Make the keys of hosts that answer so; those in neither table are new, those with SILENT cannot be reached."""
 
     def ask(asked: dict[str, Any], question: Any, _tell: object) -> tuple[dict[str, Any], tuple[Outcome, ...]]:
-        opened = Opened(answers or {})
         silent = [name for name in asked if (answers or {}).get(name, ([], ""))[1] == SILENT]
         faults = tuple(Outcome(host=name, state=State.UNREACHABLE) for name in silent)
-        return {name: question(opened, name) for name in asked if name not in silent}, faults
+        return {name: answer(name, question) for name in asked if name not in silent}, faults
+
+    def answer(name, question):
+        signs, membership = (answers or {}).get(name, ([], ""))
+
+        def request(_action):
+            if isinstance(membership, AssertionError):
+                raise membership
+            return Reply(state=membership)
+
+        monkeypatch.setattr(new_key, "observe", lambda: SimpleNamespace(signs=signs))
+        monkeypatch.setattr(new_key, "request", request)
+        return question()
 
     monkeypatch.setattr(new_key, "ask", ask)
     # test_safe_defaults.py tests the refusal of new hosts without a key.
@@ -133,7 +125,7 @@ def test_others_are_not_asked(
     [
         ({"s": (RUNS, "")}, "s runs Consul"),
         ({"s": (RUNS, "member")}, "s runs Consul"),
-        ({"s": (RUNS, UnusableHostError("python3 is missing"))}, "s runs Consul"),
+        ({"s": (RUNS, "unusable")}, "s runs Consul"),
         ({"c": (RUNS[1:], "")}, "c has data of Consul in /opt/consul"),
         ({"s": ([], SILENT)}, "server s does not answer, and may have a cluster"),
     ],

@@ -1,7 +1,5 @@
 """What stops a fleet's rotation before it changes a host."""
 
-import json
-
 import pytest
 
 from pyinfra_deploy.clusters import rotation
@@ -52,7 +50,7 @@ def test_a_cluster_that_init_has_not_made_is_refused(monkeypatch):
     [("web-3", {}), ("web-3.example.com", {}), ("192.0.2.3", {}), ("other", {"ssh_hostname": "192.0.2.3"})],
 )
 def test_an_expelled_host_must_not_be_in_the_inventory(monkeypatch, name, data):
-    members = json.dumps([{"Name": "web-3", "Addr": "192.0.2.3"}])
+    members = [{"Name": "web-3", "Addr": "192.0.2.3"}]
     monkeypatch.setattr(rotation, "first_answer", lambda *_, **__: members)
     expelling = rotation_of(monkeypatch, {}, expel=["web-3"])
     expelling.refuse_expelled(HOSTS, HOSTS)
@@ -61,6 +59,6 @@ def test_an_expelled_host_must_not_be_in_the_inventory(monkeypatch, name, data):
 
 
 def test_nobody_is_expelled_without_the_list_of_members(monkeypatch):
-    monkeypatch.setattr(rotation, "first_answer", lambda *_, **__: "")
+    monkeypatch.setattr(rotation, "first_answer", lambda *_: None)
     with pytest.raises(DeployStoppedError, match="a does not list the cluster's members"):
         rotation_of(monkeypatch, {}, expel=["web-3"]).refuse_expelled(HOSTS, {"a": HOSTS["a"]})

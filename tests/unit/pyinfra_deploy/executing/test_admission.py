@@ -4,8 +4,8 @@ from functools import partial
 
 import pytest
 
+from pyinfra_deploy.facts import RECORD
 from pyinfra_deploy.record.revision import record_in
-from pyinfra_deploy.steps.releases import RECORD
 from tests.support.simulation.events import Command
 from tests.support.simulation.fleet import SimulatedFleet
 from tests.support.simulation.scripts import Scripts
@@ -80,7 +80,7 @@ def test_a_cluster_by_hand_is_known_by_its_servers(tmp_path, monkeypatch):
     staging = deployed(tmp_path, "").second_fleet("")
     passed(staging.deploy())
     staging.slip("t1", "s1")
-    monkeypatch.setattr(Scripts, "member_sh", lambda *_: "asked")
+    monkeypatch.setattr(Scripts, "read_member", lambda *_: "")
     for host in ("t1", "x"):
         staging.project.more_data[host] = {"cdh_secure_cluster": False}
     assert "refused: t1 (Consul servers: 192.0.2.1:8300) is in another cluster than x" in refused(staging)

@@ -5,7 +5,7 @@ import pytest
 from consul_docker_host.snippets.programs import HASHICORP
 from pyinfra_deploy.inventory.instructions import KEY, Instructions
 from pyinfra_deploy.inventory.project import read_project
-from pyinfra_deploy.steps.program_facts import installs_missing
+from pyinfra_deploy.steps.programs import installs_missing
 from tests.support.simulation.fleet import SimulatedFleet
 from tests.support.simulation.scripts import Scripts
 

@@ -13,7 +13,8 @@ from pyinfra_deploy.outcome import Outcome, State
 from pyinfra_deploy.planning.hosts import Observed
 from pyinfra_deploy.remote import script
 from pyinfra_deploy.steps import releases
-from pyinfra_deploy.steps.releases import History, KeptReleases, Release, Result
+from pyinfra_deploy.steps.releases import History, Release, Result
+from tests.support.observing import reading
 
 
 def release(version, *, content="", family="deb", **more):
@@ -51,8 +52,9 @@ def write(directory, entries, *package, text=None):
 
 
 def read(directory):
-    output = run(shlex.split(script.command("releases-read.sh", str(directory)))).stdout
-    return KeptReleases().process(output.splitlines())[1]
+    output = run(shlex.split(reading("read_releases", str(directory)))).stdout
+    first, _, text = output.partition("\n")
+    return tuple(releases.releases_in(text, first.split()[1:]))
 
 
 def test_a_host_stores_its_record_and_only_the_packages_that_it_names(tmp_path):

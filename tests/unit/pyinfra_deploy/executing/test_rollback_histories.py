@@ -2,7 +2,7 @@
 
 import pytest
 
-from pyinfra_deploy.steps.releases import DIRECTORY, RECORD
+from pyinfra_deploy.facts import RECORD, RELEASES
 from tests.support.simulation.fleet import SimulatedFleet
 from tests.support.simulation.stored import deploy_with_history_only
 
@@ -40,7 +40,7 @@ def placement(fleet):
 
 
 def kept(fleet, host):
-    return [path for path in fleet.hosts[host].files if path.startswith(DIRECTORY) and path.endswith(".deb")]
+    return [path for path in fleet.hosts[host].files if path.startswith(RELEASES) and path.endswith(".deb")]
 
 
 @pytest.fixture
@@ -248,7 +248,7 @@ def test_without_a_record_the_catalog_tells_that_a_database_is_on_a_dead_host(tm
     fleet.deploy()
     fleet.host_down("a")
     for host in fleet.hosts.values():
-        host.files = {path: content for path, content in host.files.items() if not path.startswith(DIRECTORY)}
+        host.files = {path: content for path, content in host.files.items() if not path.startswith(RELEASES)}
     fleet.move_application("db", "b")
     assert "the node a, which runs it by Consul's catalog" in ends(1, fleet.deploy())
 

@@ -1,6 +1,5 @@
 """Rollouts: whether a cluster bears that its next server restarts, and where a deploy stops."""
 
-import json
 from collections.abc import Callable, Collection, Mapping
 from dataclasses import replace
 from typing import Any
@@ -10,7 +9,7 @@ import pytest
 
 from pyinfra_deploy.executing import rollout
 from pyinfra_deploy.executing.rollout import Rollout
-from pyinfra_deploy.observing.server_watch import view_of
+from pyinfra_deploy.observing import server_watch
 from pyinfra_deploy.outcome import DeployStoppedError, Outcome, State
 from pyinfra_deploy.planning.quorum import View, quorum_of
 
@@ -26,20 +25,7 @@ def view(
     return View(leader=leader, is_leader=leads, peers=peers, voters=min(peers, voters), healthy=healthy)
 
 
-class Asked:
-    """A session that answers for a server's agent."""
-
-    def __init__(self, answers: Mapping[str, object]) -> None:
-        self.answers = answers
-
-    def fact(self, host, kind, *, path="", paths=()):
-        """Return what the agent says of a path, or of several."""
-        if paths:
-            return {each: self.fact(host, kind, path=each) for each in paths}
-        return json.dumps(self.answers[path]) if path in self.answers else ""
-
-
-def test_a_peer_that_has_no_vote_yet_is_not_counted() -> None:
+def test_a_peer_that_has_no_vote_yet_is_not_counted(monkeypatch) -> None:
     """Of three, one came back a moment ago: the loss of another would leave one vote of two."""
     answers = {
         "status/leader": "10.0.0.1:8300",
@@ -47,11 +33,12 @@ def test_a_peer_that_has_no_vote_yet_is_not_counted() -> None:
         "agent/self": {"Member": {"Addr": "10.0.0.1"}},
         "operator/autopilot/health": {"Healthy": True, "Servers": [{"Voter": True}, {"Voter": True}, {"Voter": False}]},
     }
-    seen = view_of(Asked(answers), None)  # type: ignore[arg-type]
+    monkeypatch.setattr(server_watch, "read_api", lambda *paths: list(map(answers.get, paths)))
+    seen = server_watch.read_view()
     assert (seen.peers, seen.voters, seen.healthy, seen.is_leader) == (3, 2, True, True)
     assert quorum_of([seen] * 3, 3) == "only 2 of 3 servers vote"
     del answers["operator/autopilot/health"]
-    assert view_of(Asked(answers), None).voters == 3  # type: ignore[arg-type]
+    assert server_watch.read_view().voters == 3
 
 
 def test_three_that_agree_are_a_quorum_also_where_the_autopilot_may_not_be_asked() -> None:

@@ -10,13 +10,15 @@ import pytest
 
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT, Workspace
+from tests.support import fake_hosts
 from tests.unit.pyinfra_deploy.ssh.test_session import small_deb
 
 pytestmark = pytest.mark.slow
 
 GUIDE = (ROOT / "docs/install/fleet.md").read_text().partition("## In your own pyinfra project")[2]
 INVENTORY = """
-data = {"fake_delay": 0, "fake_delay_jitter": 0, "fake_responses": {"installed.sh": "deb"}, "cdh_consul": "none"}
+import fake_hosts
+data = {"fake_delay": 0, "fake_delay_jitter": 0, "fake_responses": {"read_installed": "deb"}, "cdh_consul": "none"}
 clients = [("@fake/a", data)]
 """
 FUNCTION = "pyinfra_deploy.host.consul_docker_host"
@@ -43,6 +45,7 @@ def project(tmp_path):
     (directory / "dist/acme_1.0_all.deb").write_bytes(small_deb())
     (directory / "cdh.toml").write_bytes(b'\xef\xbb\xbf[package]\r\nname = "acme"\r\n')
     (directory / "fleet.py").write_text(INVENTORY)
+    shutil.copy(fake_hosts.__file__, directory)
     (directory / "deploy.py").write_text(re.findall(r"```python\n(.*?)```", GUIDE, re.DOTALL)[0])
     return directory
 

@@ -8,6 +8,7 @@ import pytest
 from pyinfra_deploy.inventory.content import files_in
 from pyinfra_deploy.reports.plan_report import plan_as_json
 from tests.install import compose_kit
+from tests.support.fake_hosts import holding
 from tests.unit.pyinfra_deploy.planning.test_plan import JOINED, SHIPPED, planned
 
 pytestmark = pytest.mark.slow
@@ -46,12 +47,11 @@ def plan(package, tmp_path):
     def make(stored, *, is_changed=False, package=package, **data):
         files = dict(files_in(package, "deb")) | ({f"{SHIPPED}/db/compose.yaml": b""} if is_changed else {})
         responses = {
-            "applications.py": json.dumps({"started": ["db"], **stored}),
+            "read_by_python": json.dumps({"started": ["db"], **holding("db", "PORT=5433"), **stored}),
             "digests.sh": [f"{hashlib.md5(each).hexdigest()}  {path[1:]}" for path, each in files.items()],  # noqa: S324
-            "installed.sh": ["deb", "1.0.0"],
+            "read_installed": ["deb", "1.0.0"],
             "private-state.sh": "asked",
-            "applied.sh": "asked",
-            "check.sh": json.dumps({"links": [JOINED]}),
+            "read_check": json.dumps({"links": [JOINED]}),
         }
         own = {"cdh_packages": str(package.parent), "cdh_application_secrets": {"db": str(tmp_path / "db.env")}}
         host = {"fake_delay": 0, "fake_delay_jitter": 0, "fake_responses": responses, **own, **data}

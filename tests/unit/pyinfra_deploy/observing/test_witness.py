@@ -1,12 +1,13 @@
 """Whether a host that was changed is in its cluster: another member decides, never the host itself."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from typing import Any
 
 import pytest
 
 from pyinfra_deploy.observing import witness
 from pyinfra_deploy.outcome import Outcome, State
+from pyinfra_deploy.remote.agent import Reply
 
 HOSTS: dict[str, dict[str, Any]] = {"s1": {"cdh_role": "server"}, "s2": {"cdh_role": "server"}, "a": {}, "b": {}}
 
@@ -21,14 +22,15 @@ def judged(
     """Return the reason for each host that was called unhealthy, and the witnesses in their order."""
     asked = []
 
-    class Opened:
-        def fact(self, host: str, *_: object, nodes: tuple[str, ...], **__: object) -> dict[str, str]:
-            asked.append(host)
-            return {name: state for name, state in answers.get(host, {}).items() if any(name in node for node in nodes)}
+    def request(_action, _seconds, *nodes):
+        seen = answers.get(asked[-1], {})
+        return Reply(value={name: state for name, state in seen.items() if any(name in node for node in nodes)})
 
-    def ask(chosen: Mapping[str, Any], question: Callable[..., Any], _: object) -> tuple[dict[str, Any], tuple[()]]:
-        return {name: question(Opened(), name) for name in chosen}, ()
+    def ask(chosen, question, _tell):
+        asked.extend(chosen)
+        return {asked[-1]: question()}, ()
 
+    monkeypatch.setattr(witness, "request", request)
     monkeypatch.setattr(witness, "ask", ask)
     outcomes = [Outcome(host=name, state=State.OK, node=node, changed=("x",)) for name, node in changed.items()]
     found = witness.confirmed(outcomes, hosts, ready, lambda _host, _step: None)
@@ -71,12 +73,12 @@ def test_hosts_without_a_change_or_a_cluster_are_not_asked_about(monkeypatch: py
 def test_one_look_is_enough_for_a_member_whose_agent_has_kept_running(monkeypatch, kept_running, state, waits):
     asked = []
 
-    class Opened:
-        def fact(self, *_, seconds, **__):
-            asked.append(seconds)
-            return {"na": state}
+    def request(_action, seconds, _node):
+        asked.append(float(seconds))
+        return Reply(value={"na": state})
 
-    monkeypatch.setattr(witness, "ask", lambda _hosts, question, _tell: ({"s1": question(Opened(), "s1")}, ()))
+    monkeypatch.setattr(witness, "request", request)
+    monkeypatch.setattr(witness, "ask", lambda _hosts, question, _tell: ({"s1": question()}, ()))
     outcome = Outcome(host="a", state=State.OK, node="na@192.0.2.1", has_same_agent=kept_running)
     (found,) = witness.confirmed([outcome], HOSTS, (), print)
     assert (asked, found.is_good) == (waits, state == "alive")

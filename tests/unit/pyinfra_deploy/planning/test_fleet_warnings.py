@@ -5,7 +5,6 @@ import shlex
 import pytest
 
 from consul_docker_host.core.run import TERMINAL
-from pyinfra_deploy.facts import Check
 from pyinfra_deploy.observing.unlisted import ALIVE, FAILED, Node, member_warning, unlisted
 from pyinfra_deploy.outcome import Outcome, State
 from pyinfra_deploy.planning.fleet_warnings import differing_versions
@@ -159,6 +158,5 @@ def test_an_unchanged_deploy_asks_only_one_host_for_the_members(fleet, monkeypat
     fleet.deploy()
     trips = dict(fleet.world.trace.round_trips)
     monkeypatch.setattr("pyinfra_deploy.executing.rollout.inventory_warnings", lambda *_: ())
-    monkeypatch.setattr("pyinfra_deploy.observing.host_state.Itself", Check)
     fleet.deploy()
     assert [host for host, count in fleet.world.trace.round_trips.items() if count != trips[host]] == ["s1"]

@@ -4,13 +4,13 @@ import pytest
 
 from pyinfra_deploy.executing import rollout
 from pyinfra_deploy.executing.rollout import Rollout, View
-from pyinfra_deploy.host import INSTALL
 from pyinfra_deploy.inventory.data import applications_of
 from pyinfra_deploy.inventory.index import Indexed
 from pyinfra_deploy.inventory.instructions import KEY, Instructions
 from pyinfra_deploy.inventory.project import Project
 from pyinfra_deploy.outcome import Outcome, State
 from pyinfra_deploy.planning import placement
+from pyinfra_deploy.steps.names import INSTALL
 
 SETTINGS = "Set what differs between hosts"
 

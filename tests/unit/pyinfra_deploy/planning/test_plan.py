@@ -8,14 +8,15 @@ import pytest
 from pyinfra_deploy.executing.rollout import Rollout
 from pyinfra_deploy.host import consul_docker_host
 from pyinfra_deploy.inventory.content import content_digest, files_in
-from pyinfra_deploy.observing.host_state import belongs_to_applications
+from pyinfra_deploy.observing.comparison import belongs_to_applications
 from pyinfra_deploy.observing.new_package import NewPackage
-from pyinfra_deploy.operations import with_block
 from pyinfra_deploy.outcome import Outcome, State
 from pyinfra_deploy.planning.risks import Code
 from pyinfra_deploy.reports.plan_report import plan_as_json
 from pyinfra_deploy.ssh.session import silent
+from pyinfra_deploy.steps.files import with_block
 from tests.install import compose_kit
+from tests.support.fake_hosts import holding
 from tests.unit.pyinfra_deploy.executing import test_rollout
 
 pytestmark = pytest.mark.slow
@@ -52,16 +53,15 @@ def host(package, tmp_path):
         has["index"] = json.loads(files[f"{SHIPPED}/index.json"])
         has["variables"] = {"shop": f"TAG={1 if differing else 2}"}
         responses = {
-            "applications.py": json.dumps(has | (stored or {})),
+            "read_by_python": json.dumps(has | (stored or holding("db", secrets))),
             "digests.sh": [
                 f"{each}  {path[1:]}" for path, each in (digests | dict.fromkeys(differing, "f" * 32)).items()
             ],
-            "installed.sh": ["deb", version],
-            "content.sh": f"deb {content_digest(package, 'deb')}",
+            "read_installed": ["deb", version],
+            "read_content": f"deb {content_digest(package, 'deb')}",
             "private-state.sh": ["asked", *(["/etc/consul-docker-host/applications/db.env"] if stored else [])],
-            "applied.sh": "asked",
-            "check.sh": json.dumps({"links": [*links, *serving]}),
-            "settings-read.sh": f'APPLICATIONS="{" ".join(running) or "none"}"',
+            "read_check": json.dumps({"links": [*links, *serving]}),
+            "read_text /etc/default": f'APPLICATIONS="{" ".join(running) or "none"}"',
         }
         own = {"cdh_packages": str(package.parent), "cdh_application_secrets": {"db": str(tmp_path / "db.env")}}
         return {"fake_delay": 0, "fake_delay_jitter": 0, "fake_responses": responses, **own, **data}
@@ -119,7 +119,7 @@ def test_a_host_has_its_own_turn_if_more_than_applications_may_change(host, reas
     assert planned({"a": host([], version="1.0.0", **reason)})[1][1] == "  wave 1, 1 of 1 client"
 
 
-SECRET = {"secrets": {"db": {"changed": ["OPTIONAL", "PASSWORD"], "filled": ["OPTIONAL", "PASSWORD"]}}}
+SECRET = holding("db", "OPTIONAL=former\nPASSWORD=former")
 
 
 @pytest.mark.parametrize("line", ["PASSWORD=", "PASSWORD=''", 'export PASSWORD=" "', "PASSWORD=a\r\nPASSWORD=\r"])
@@ -175,7 +175,7 @@ def test_clients_without_a_leader_are_refused_unless_a_setting_may_find_one(host
     data = host(["shop"], **lost)
     assert planned({"a": data})[0].stopped == ""
     block = ["# BEGIN deploy: set from the inventory, changed at the next deploy", 'JOIN_TOKEN_FILE="/etc/token"']
-    data["fake_responses"]["settings-read.sh"] = ['APPLICATIONS="shop"', *block, "# END deploy"]
+    data["fake_responses"]["read_text /etc/default"] = ['APPLICATIONS="shop"', *block, "# END deploy"]
     assert "the cluster has no leader" in planned({"a": data})[0].stopped
     assert "the cluster has no leader" in planned({"a": data | {"cdh_applications": ["db", "shop"]}})[0].stopped
     assert planned({"a": data | {"cdh_may_break": ["joined"]}})[0].stopped == ""
@@ -190,7 +190,7 @@ def test_a_host_that_dies_during_the_deploy_keeps_the_last_instance_from_being_r
 
 def test_a_host_that_has_the_package_but_no_python_is_unknown(host):
     hosts = {"a": host(["db"]), "b": host([], cdh_applications=["db"])}
-    hosts["a"]["fake_responses"] |= {"applications.py": [], "check.sh": []}
+    hosts["a"]["fake_responses"] |= {"read_by_python": [], "read_check": []}
     assert planned(hosts)[1][-1] == "unknown: which applications and data are on a, because there was no answer"
 
 
@@ -218,7 +218,7 @@ def test_a_host_that_has_the_package_but_no_python_is_unknown(host):
 )
 def test_a_servers_consul_may_restart_if_more_than_applications_change(host, change, may_restart):
     data = host(["db"], version="1.0.0", cdh_role="server", **change)
-    data["fake_responses"]["settings-read.sh"] = with_block('APPLICATIONS="db"', ['ROLE="server"']).splitlines()
+    data["fake_responses"]["read_text /etc/default"] = with_block('APPLICATIONS="db"', ['ROLE="server"']).splitlines()
     fleet = planned({"a": data})[0].fleet
     assert (list(fleet.changing), fleet.may_restart_consul("@fake/a")) == (["@fake/a"], may_restart)
 

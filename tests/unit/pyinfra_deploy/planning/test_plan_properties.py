@@ -10,7 +10,6 @@ from dataclasses import dataclass, field
 
 import pytest
 
-from pyinfra_deploy.host import INSTALL
 from pyinfra_deploy.outcome import Outcome, State
 from pyinfra_deploy.planning.hosts import Fleet, Observed, PackageChange, Target
 from pyinfra_deploy.planning.plan import make_plan
@@ -18,6 +17,7 @@ from pyinfra_deploy.planning.quorum import View
 from pyinfra_deploy.planning.risks import Code, Verdict
 from pyinfra_deploy.planning.schedule import after
 from pyinfra_deploy.planning.waves import LARGEST
+from pyinfra_deploy.steps.names import INSTALL
 
 ORDER = ("db", "queue", "shop", "blog")
 WITH_DATA = {"db", "queue"}

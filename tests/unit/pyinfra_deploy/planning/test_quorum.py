@@ -1,19 +1,20 @@
 """A deploy while a server is down: what it refuses, what it still does, and which command it advises."""
 
 from dataclasses import dataclass, field, replace
+from functools import partial
 from types import SimpleNamespace
+from unittest import mock
 
 import pytest
 
 from pyinfra_deploy.executing import rollout
-from pyinfra_deploy.host import INSTALL
 from pyinfra_deploy.observing import server_watch
 from pyinfra_deploy.outcome import Outcome, State
 from pyinfra_deploy.planning.hosts import Observed, PackageChange
 from pyinfra_deploy.planning.plan import unknown_things
 from pyinfra_deploy.reports.closing import closing_lines
 from pyinfra_deploy.ssh.session import silent
-from tests.unit.pyinfra_deploy.executing.test_rollout import Asked as Agent
+from pyinfra_deploy.steps.names import INSTALL
 
 DEPLOY = "./inv deploy --inventory fleet.py"
 ROLLBACK = "./inv deploy.rollback --inventory fleet.py"
@@ -75,9 +76,13 @@ class Cluster:
         """Return whether most servers run."""
         return len(set(self.peers) - set(self.dead + self.stopped)) > len(self.peers) // 2
 
-    def ask(self, names, question, _tell):
+    def ask(self, names, question):
         """Ask the hosts that are up."""
-        return {name: question(Agent(self.answers(name)), None) for name in names if name not in self.dead}, ()
+        views = {}
+        for name in (each for each in names if each not in self.dead):
+            with mock.patch.object(server_watch, "read_api", partial(read_api, self.answers(name))):
+                views[name] = question()
+        return views, ()
 
     def observed(self, name, change):
         """Return a host that serves the shop and is to get this change."""
@@ -102,6 +107,10 @@ class Cluster:
     def sleep(self, seconds):
         """Let time pass."""
         self.now += seconds
+
+
+def read_api(answers, *paths):
+    return list(map(answers.get, paths))
 
 
 @pytest.fixture

@@ -8,12 +8,13 @@ from dataclasses import dataclass, field
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 from typing import Any
+from unittest import mock
 
 import pytest
 
 from consul_docker_host.core.run import run
+from pyinfra_deploy.remote import agent as agent_requests
 from pyinfra_deploy.remote import script
-from pyinfra_deploy.remote.plan_facts import ApiAnswers
 from tests.host.conftest import copy_tree, render
 from tests.unit.kit import fake_program, path_with
 
@@ -53,13 +54,23 @@ class Host:
     root: Path
     agent: Agent
 
+    def reached(self, path="/usr/bin:/bin", before=""):
+        """Let the deploy's requests run here, where their command never fails."""
+
+        def ask_script(name, *arguments, stdin):
+            environment = {"PATH": path, "CONSUL_DOCKER_HOST_ROOT": str(self.root)}
+            command = before + script.command(name, *arguments)
+            return run(["/bin/sh", "-c", command], env=environment, stdin=f"{stdin}\n", timeout=20).stdout.splitlines()
+
+        return mock.patch.object(agent_requests, "ask_script", ask_script)
+
     def ask(self, *arguments: str, stdin: str = "", path: str = "/usr/bin:/bin") -> str:
-        """Run a command as pyinfra does, and return what it printed; it never fails."""
-        environment = {"PATH": path, "CONSUL_DOCKER_HOST_ROOT": str(self.root)}
-        command = script.agent_command(*arguments)
-        done = run(["/bin/sh", "-c", command], env=environment, stdin=stdin, check=False)
-        assert done.returncode == 0, done.output
-        return done.stdout
+        """Return a reply as a line; ``stdin`` has the token in its first line, and the key in its second."""
+        token, key, *_ = f"{stdin}\n".split("\n")
+        with self.reached(path):
+            reply = agent_requests.request(*arguments, token=token, key=key)
+        text = f"{reply.state} {reply.text}".strip() if reply.value is None else json.dumps(reply.value)
+        return text and f"{text}\n"
 
     def write(self, path: str, text: str) -> None:
         """Write a file of the host."""
@@ -132,10 +143,8 @@ def test_an_answer_is_printed_as_json_and_asked_with_the_agents_own_token(host: 
 
 
 def test_several_answers_are_told_apart_although_one_is_missing(host):
-    paths = ("agent/self", "status/leader")
-    fact = ApiAnswers()
-    fact.command(paths)
-    assert fact.process(host.ask("api-each", *paths).splitlines()) == {"status/leader": '"192.0.2.2:8300"'}
+    with host.reached():
+        assert agent_requests.read_api("agent/self", "status/leader") == [None, "192.0.2.2:8300"]
 
 
 def test_a_server_asks_and_locks_with_its_management_token(host: Host) -> None:
@@ -157,7 +166,8 @@ def test_the_agent_tells_of_itself_and_of_other_members(host: Host) -> None:
     host.agent.answers["GET agent/self"] = itself(verifies=True, encrypted="false")
     host.agent.answers["GET agent/members"] = (200, json.dumps([member]))
     assert json.loads(host.ask("itself"))["joined"] is True
-    assert host.ask("membership") + host.ask("seen", "0", "a@192.0.2.9") == "member\na has left the cluster\n"
+    assert host.ask("membership") == "member\n"
+    assert json.loads(host.ask("seen", "0", "a@192.0.2.9")) == {"a": "has left the cluster"}
 
 
 def test_only_the_lock_with_the_given_value_is_forgotten(host: Host) -> None:
@@ -167,11 +177,9 @@ def test_only_the_lock_with_the_given_value_is_forgotten(host: Host) -> None:
     assert host.ask("forget", *LOCK[1:3], value, stdin="\n") == "forgotten\n"
 
 
-def test_an_answer_waits_for_no_line_of_a_standard_input_that_stays_open(host: Host) -> None:
-    environment = {"PATH": "/usr/bin:/bin", "CONSUL_DOCKER_HOST_ROOT": str(host.root)}
-    command = f"mkfifo open; sleep 60 >open & {script.agent_command('api', 'status/leader')} <open; kill $!"
-    done = run(["/bin/sh", "-c", command], env=environment, cwd=host.root, timeout=20)
-    assert json.loads(done.stdout) == "192.0.2.2:8300"
+def test_an_answer_does_not_wait_for_the_end_of_standard_input(host: Host) -> None:
+    with host.reached(before="{ cat; sleep 60 2>/dev/null & } | "):
+        assert agent_requests.read_api("status/leader") == ["192.0.2.2:8300"]
 
 
 def test_the_lock_is_held_by_a_session_on_the_leaders_node(host: Host) -> None:
@@ -417,7 +425,9 @@ def test_a_package_that_cannot_be_used_is_reported_and_not_taken_for_a_missing_c
     path = str(programs) if harm is take_python else path_with(programs)
     for arguments in (LOCK, ("api", "status/leader"), ("gossip-look", TARGET)):
         (line,) = host.ask(*arguments, stdin="\n\n", path=path).splitlines()
-        assert line.startswith(output)
+        assert line.startswith(output.strip())
+    with host.reached(path), pytest.raises(agent_requests.UnusableHostError):
+        agent_requests.read_api("status/leader", "status/peers")
     assert host.agent.asked == []
 
 
@@ -430,5 +440,5 @@ def test_no_command_has_a_secret_among_its_arguments(host: Host, tmp_path: Path)
     for arguments in (LOCK, ("gossip-change",), ("gossip-look", TARGET), ("destroy", SESSION)):
         assert host.ask(*arguments, stdin=stdin, path=path)
     shown = record.read_text()
-    assert "story/deploy" in shown
+    assert "ask_command" in shown
     assert not [secret for secret in (OPERATORS, OWN, NEW_KEY) if secret in shown]

@@ -12,8 +12,12 @@ from pathlib import Path
 import pytest
 
 from consul_docker_host.core.run import run
+from pyinfra_deploy.facts import Stored
+from pyinfra_deploy.observing.comparison import digests_in
+from pyinfra_deploy.observing.host_secrets import changed_secrets
 from pyinfra_deploy.record.past_secrets import PATH, Past, past_in
-from pyinfra_deploy.remote.plan_facts import FileDigests, MissingImages, StoredApplications
+from pyinfra_deploy.remote import script
+from tests.support.observing import reading_applications
 from tests.unit.kit import fake_program, path_with
 
 PROJECT = {"com.docker.compose.project": "db"}
@@ -45,11 +49,15 @@ class Root:
             self.write(f"volumes/{name}/base/1")
         self.volumes.append({"Name": name, "Driver": "local", "Mountpoint": f"{self.path}/volumes/{name}", **more})
 
-    def ask(self, fact, given, *arguments):
-        """Return a fact of this host."""
+    def run(self, command, stdin=""):
+        """Return the JSON that a command prints on this host."""
         environment = {"PATH": path_with(self.path / "bin"), "CONSUL_DOCKER_HOST_ROOT": str(self.path)}
-        self.printed = run(["sh", "-c", fact().command(*arguments)], env=environment, stdin=json.dumps(given)).stdout
-        return fact().process(self.printed.splitlines())
+        self.printed = run(["sh", "-c", command], env=environment, stdin=stdin).stdout
+        return json.loads(self.printed)
+
+    def stored(self):
+        """Return what the host has of its applications."""
+        return Stored(**self.run(reading_applications()))
 
 
 @pytest.fixture
@@ -72,7 +80,7 @@ def root():
 
 
 def data_of(root):
-    return root.ask(StoredApplications, {}).data
+    return root.stored().data
 
 
 def test_a_volume_is_data_if_it_has_a_file_on_this_host(root):
@@ -113,25 +121,25 @@ def test_the_ports_of_containers_are_listed_until_the_guard_has_them(root):
         {"host_ip": "", "published": "5432", "target": "80", "protocol": "tcp"},
         {"host_ip": "::", "published": "", "target": "53", "protocol": "udp"},
     ]
-    stored = root.ask(StoredApplications, {})
+    stored = root.stored()
     assert (stored.closed_ports, stored.open_ports) == ({}, {"db": {"sql": {"ports": entries}}})
 
     record = root.write("var/lib/consul-docker-host/db.ports", '[["sql", "tcp", "5432", "80"]]')
-    stored = root.ask(StoredApplications, {})
+    stored = root.stored()
     assert (stored.closed_ports, stored.open_ports) == ({"db": [["sql", "tcp", "5432", "80"]]}, {})
 
     # Release 0.8.0 has started the containers since.
     os.utime(record, (1, 1))
-    assert root.ask(StoredApplications, {}).closed_ports == {}
+    assert root.stored().closed_ports == {}
 
 
 def test_secrets_are_compared_by_name_and_neither_a_value_nor_its_digest_is_printed(root):
     root.write(f"{SECRETS}/db.env", "\ufeffSAME='made up'\r\nOTHER=made-up\nGONE=made-up\nBLANK=\n")
     wanted = {"SAME": "made up", "OTHER": "new", "BLANK": "", "NEW": "new"}
-    stored = root.ask(
-        StoredApplications, {"db": {key: sha256(text.encode()).hexdigest() for key, text in wanted.items()}}
-    )
-    assert stored.secrets == {"db": {"changed": ["GONE", "NEW", "OTHER"], "filled": ["GONE", "OTHER", "SAME"]}}
+    stored = root.stored()
+    assert changed_secrets(stored, "db", wanted) == ["GONE", "NEW", "OTHER"]
+    assert changed_secrets(stored, "new", wanted) == sorted(wanted)
+    assert stored.filled == {"db": ["GONE", "OTHER", "SAME"]}
     assert [text for text in ("made", sha256(b"made-up").hexdigest()[:12]) if text in root.printed] == []
 
 
@@ -145,14 +153,12 @@ def test_the_present_secrets_are_told_with_the_salt_of_the_former_ones(root):
         "KEY": [past.salted(sha256(b"made up").hexdigest()), 7],
         "/etc/db/tls.key": [past.salted(sha256(b"key\n").hexdigest()), 8],
     }
-    assert root.ask(StoredApplications, {}).past == {
-        "db": {"text": past.model_dump_json(), "salt": past.salt, "held": held}
-    }
+    assert root.stored().past == {"db": {"text": past.model_dump_json(), "salt": past.salt, "held": held}}
 
 
 def test_a_damaged_file_of_former_secrets_gets_a_new_salt(root):
     root.write(PATH.format("db")[1:]).write_bytes(b'\xff{"salt":""}')
-    first, second = (root.ask(StoredApplications, {}).past["db"] for _ in range(2))
+    first, second = (root.stored().past["db"] for _ in range(2))
     assert first["salt"] != second["salt"]
     assert past_in(first["text"], first["salt"]) == Past(salt=first["salt"])
 
@@ -179,7 +185,7 @@ def test_only_an_image_that_the_registry_lacks_is_reported(root, error, is_missi
     fake_program(root.path / "bin", "docker", DOCKER.format(root.path, error))
     files = {"compose.yaml": base64.b64encode(json.dumps({"services": SERVICES}).encode()).decode()}
     project = {"files": files, "compose_files": ["compose.yaml"], "variables": "TAG=2\n", "secrets": None}
-    missing = root.ask(MissingImages, {"shop": project}, 60)
+    missing = root.run(script.command("pull.py", "60"), json.dumps({"shop": project}))
     assert missing == ([{"application": "shop", "image": "shop:2", "reason": error}] if is_missing else [])
     assert [(root.path / name).read_text() for name in ("pulled", "env")] == ["c\n", "TAG=2\nWORD=own\n"]
     assert list(root.path.glob("run/consul*")) == []
@@ -187,4 +193,4 @@ def test_only_an_image_that_the_registry_lacks_is_reported(root, error, is_missi
 
 def test_the_digests_of_both_package_managers_are_read_by_absolute_paths():
     lines = ["d41d  etc/a b", "e3b0 /etc/c", " /etc/directory", "0000 /etc/link"]
-    assert FileDigests().process(lines) == {"/etc/a b": "d41d", "/etc/c": "e3b0"}
+    assert digests_in(lines) == {"/etc/a b": "d41d", "/etc/c": "e3b0"}

@@ -10,6 +10,7 @@ from consul_docker_host.core.run import Result, run
 from consul_docker_host.core.workspace import ROOT
 from pyinfra_deploy.outcome import Outcome, State
 from pyinfra_deploy.remote import script
+from tests.support.observing import reading
 from tests.unit.kit import fake_program, path_with
 
 PAYLOAD = ROOT / "files"
@@ -19,7 +20,8 @@ HARSH = "x=1; touch \"$HOME/ran\" 'y' $(touch ran) `touch ran`"
 def on_host(folder: Path, name: str, *arguments: str, stdin: str = "") -> Result:
     """Run a script as pyinfra does: one command of a shell, with the fake programs first on the PATH."""
     environment = {"PATH": path_with(folder / "bin"), "HOME": str(folder), "CONSUL_DOCKER_HOST_ROOT": str(PAYLOAD)}
-    return run(["sh", "-c", script.command(name, *arguments)], env=environment, stdin=stdin, cwd=folder, check=False)
+    command = reading(name, *arguments) if name.startswith("read_") else script.command(name, *arguments)
+    return run(["sh", "-c", command], env=environment, stdin=stdin, cwd=folder, check=False)
 
 
 def logging(folder: Path, name: str, body: str = "") -> None:
@@ -140,14 +142,14 @@ def test_a_secret_is_written_in_one_step_for_its_owner_alone(tmp_path: Path) -> 
 
 def test_settings_keep_their_mode(tmp_path: Path) -> None:
     path = tmp_path / "settings"
-    assert on_host(tmp_path, "settings-read.sh", str(path)).output == ""
+    assert on_host(tmp_path, "read_text", str(path)).output == ""
     digests = [sha256(text).hexdigest() for text in (b"A=1\n", b"A=2\n")]
     assert on_host(tmp_path, "settings-write.sh", str(path), digests[0], stdin="A=1\n").returncode == 0
     assert path.stat().st_mode & 0o777 == 0o644
     path.chmod(0o640)
     assert on_host(tmp_path, "settings-write.sh", str(path), digests[1], stdin="A=2\n").returncode == 0
     assert (path.read_text(), path.stat().st_mode & 0o777) == ("A=2\n", 0o640)
-    assert on_host(tmp_path, "settings-read.sh", str(path)).stdout == "A=2\n"
+    assert on_host(tmp_path, "read_text", str(path)).stdout == "A=2\n"
 
 
 @pytest.mark.parametrize("name", ["settings-write.sh", "write.sh"])
@@ -181,7 +183,7 @@ def test_a_file_is_known_by_mode_owner_and_content(tmp_path: Path) -> None:
     path = tmp_path / "a b"
     path.write_text("a")
     path.chmod(0o640)
-    (line,) = [line for line in on_host(tmp_path, "placed.sh", str(path), "none").stdout.splitlines() if "a b" in line]
+    (line,) = [line for line in on_host(tmp_path, "read_files", str(path), "none").stdout.splitlines() if "a b" in line]
     assert line.startswith(f"{path}|640 ")
     assert line.endswith(" ca978112ca1bbdcafac231b39a23dc4da786eff8147c4e72b9807785afee48bb")
 
@@ -189,12 +191,12 @@ def test_a_file_is_known_by_mode_owner_and_content(tmp_path: Path) -> None:
 def test_what_is_newer_than_the_mark_is_not_applied(tmp_path: Path) -> None:
     mark, file = tmp_path / "mark", tmp_path / "file"
     file.touch()
-    assert on_host(tmp_path, "applied.sh", str(mark), str(file)).stdout.splitlines() == ["asked", str(mark)]
+    assert on_host(tmp_path, "read_unapplied", str(mark), str(file)).stdout.splitlines() == [str(mark)]
     mark.touch()
     os.utime(file, (1, 1))
-    assert on_host(tmp_path, "applied.sh", str(mark), str(file)).stdout.splitlines() == ["asked"]
+    assert on_host(tmp_path, "read_unapplied", str(mark), str(file)).stdout.splitlines() == []
     os.utime(mark, (0, 0))
-    assert on_host(tmp_path, "applied.sh", str(mark), str(file)).stdout.splitlines() == ["asked", str(file)]
+    assert on_host(tmp_path, "read_unapplied", str(mark), str(file)).stdout.splitlines() == [str(file)]
 
 
 LINKS = '{"links": [{"name": "dns", "state": "%s", "text": "no answer", "remedy": "restart it"}]}'
@@ -242,8 +244,8 @@ def test_signs_of_a_cluster(tmp_path: Path, files: dict[str, str], signs: list[s
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).write_text(text)
     environment = {"PATH": os.environ["PATH"], "CONSUL_DOCKER_HOST_ROOT": str(tmp_path)}
-    done = run(["sh", "-c", script.command("signs.sh")], env=environment, cwd=tmp_path)
-    assert done.stdout.splitlines() == ["asked", *signs]
+    done = run(["sh", "-c", reading("read_signs")], env=environment, cwd=tmp_path)
+    assert done.stdout.splitlines() == signs
 
 
 LISTENS = "   1: 0100007F:206C 00000000:0000 {} 00000000:00000000 00:00000000 00000000   999        0 1 1\n"
@@ -264,8 +266,8 @@ def test_a_server_is_recognized(tmp_path: Path, files: dict[str, str], answer: l
     for name, text in files.items():
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).write_text(text)
-    done = run(["sh", "-c", script.command("server.sh")], env={"CONSUL_DOCKER_HOST_ROOT": str(tmp_path)})
-    assert done.stdout.splitlines() == ["asked", *answer]
+    done = run(["sh", "-c", reading("read_server")], env={"CONSUL_DOCKER_HOST_ROOT": str(tmp_path)})
+    assert done.stdout.splitlines() == answer
 
 
 def test_settings_with_a_password_are_closed_before_they_are_written(tmp_path: Path) -> None:
@@ -288,7 +290,7 @@ def test_settings_with_a_password_are_closed_before_they_are_written(tmp_path: P
 def test_the_settings_are_read_in_any_encoding(tmp_path: Path, encoding: str, end: str) -> None:
     path = tmp_path / "settings"
     path.write_bytes(f"# é{end}A=2{end}".encode(encoding))
-    assert on_host(tmp_path, "settings-read.sh", str(path)).stdout.rstrip("\n") == "# é\nA=2"
+    assert on_host(tmp_path, "read_text", str(path)).stdout.rstrip("\n") == "# é\nA=2"
 
 
 REASON = "failing shop: web exited"

@@ -23,8 +23,8 @@ print(drive.deploy(drive.Asked(**asked | options), hosts, ("1",), hosts))
 """
 AGAIN = "./inv deploy --inventory 'my fleet.py'"
 CONTINUE = f"to continue with the hosts that still differ, run: {AGAIN}"
-NEWER = {"installed.sh": ["deb", "0.2.0"]}
-OLDER = {"installed.sh": ["deb", "0.0.9"]}
+NEWER = {"read_installed": ["deb", "0.2.0"]}
+OLDER = {"read_installed": ["deb", "0.0.9"]}
 BROKEN = {"healthy.py": {"success": False, "stderr": "dns: no answer\ndns: no answer"}}
 
 

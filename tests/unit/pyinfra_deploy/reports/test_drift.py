@@ -26,8 +26,8 @@ def deploy(tmp_path, answers, options=None, **data):
 @pytest.mark.parametrize(
     ("answers", "options"),
     [
-        ({"check.sh": json.dumps({"links": [LINE]})}, {}),
-        ({"check.sh": json.dumps({"links": [LINE]})}, {"dry": True}),
+        ({"read_check": json.dumps({"links": [LINE]})}, {}),
+        ({"read_check": json.dumps({"links": [LINE]})}, {"dry": True}),
         ({"healthy.py": {"success": False, "stderr": f"consul: {MISSED} -> join"}}, {}),
     ],
     ids=["before the first wave", "dry", "known only after its upgrade"],

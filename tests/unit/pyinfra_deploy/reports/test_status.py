@@ -19,7 +19,7 @@ ITSELF = {
 
 
 def test_each_host_has_its_line_and_what_differs(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    right = as_it_should_be() | {"agent.py": json.dumps(ITSELF)}
+    right = as_it_should_be() | {"read_agent": json.dumps([{"value": ITSELF}])}
     hosts = {"@fake/a": fake(tmp_path, right), "@fake/b": fake(tmp_path, right, cdh_datacenter="eu-1")}
     assert report_status({"@fake/a": hosts["@fake/a"]}, as_json=False) == 0
     assert capsys.readouterr().out.splitlines()[1].split() == [
@@ -36,14 +36,17 @@ def test_a_host_that_is_not_ok_has_its_reason(tmp_path, capsys):
         {"name": "dns", "state": "ok", "text": "answers", "remedy": ""},
         {"name": "backup", "state": "warn", "text": "is three days old", "remedy": "consul-docker-host backup"},
     ]
-    answers = {"agent.py": json.dumps(ITSELF), "check.sh": json.dumps({"state": "warn", "links": items})}
+    answers = {
+        "read_agent": json.dumps([{"value": ITSELF}]),
+        "read_check": json.dumps({"state": "warn", "links": items}),
+    }
     assert report_status({"@fake/a": fake(tmp_path, as_it_should_be() | answers)}, as_json=False) == 1
     reason = capsys.readouterr().out.splitlines()[-2]
     assert reason == "@fake/a: backup: is three days old -> consul-docker-host backup"
 
 
 def test_each_warning_about_applications_and_data_is_shown_once(tmp_path, capsys):
-    answers = {"agent.py": json.dumps(ITSELF), "check.sh": check_of(KEPT, LEFT)}
+    answers = {"read_agent": json.dumps([{"value": ITSELF}]), "read_check": check_of(KEPT, LEFT)}
     hosts = {"@fake/a": fake(tmp_path, as_it_should_be() | answers)}
     report_status(hosts, as_json=False)
     assert capsys.readouterr().out.splitlines()[-5:-1] == [
@@ -59,7 +62,7 @@ def test_each_warning_about_applications_and_data_is_shown_once(tmp_path, capsys
 
 
 def test_a_host_with_the_package_whose_check_is_not_understood_is_unknown(tmp_path, capsys):
-    assert report_status({"@fake/a": fake(tmp_path, as_it_should_be() | {"check.sh": "Killed"})}, as_json=True) == 1
+    assert report_status({"@fake/a": fake(tmp_path, as_it_should_be() | {"read_check": "Killed"})}, as_json=True) == 1
     assert json.loads(capsys.readouterr().out)["hosts"][0]["health"] == "unknown"
 
 
@@ -67,7 +70,10 @@ SHOP = {"name": "application", "state": "ok", "text": "shop: serves", "remedy": 
 
 
 def with_shop(tmp_path, image="sha256:1", digests="", **data):
-    answers = {"agent.py": json.dumps(ITSELF), "check.sh": json.dumps({"state": "ok", "links": [SHOP]})}
+    answers = {
+        "read_agent": json.dumps([{"value": ITSELF}]),
+        "read_check": json.dumps({"state": "ok", "links": [SHOP]}),
+    }
     answers["images.sh"] = [f"container shop shop:2 {image}", f"image {image} {digests}"]
     return fake(tmp_path, as_it_should_be() | answers, **data)
 

@@ -8,9 +8,10 @@ from unittest.mock import Mock
 import pytest
 from pyinfra.api.command import StringCommand
 from pyinfra.api.exceptions import ConnectError
+from pyinfra.context import host as current
 
-from pyinfra_deploy.facts import HostSettings
 from pyinfra_deploy.outcome import State
+from pyinfra_deploy.remote.questions import Output, ask_script
 from pyinfra_deploy.ssh import connections, openssh, paramiko_login
 from pyinfra_deploy.ssh import session as sessions
 from pyinfra_deploy.ssh.session import ask, session, silent
@@ -110,8 +111,8 @@ def test_the_command_after_a_timeout_gets_its_own_answer(host, logins):
 
 
 def asked(command, monkeypatch):
-    monkeypatch.setattr(HostSettings, "command", lambda _: command)
-    answers, faults = ask({"web": {}, "db": {}}, lambda opened, host: opened.fact(host, HostSettings), silent)
+    monkeypatch.setattr(Output, "command", lambda self, program, arguments: command)  # noqa: ARG005
+    answers, faults = ask({"web": {}, "db": {}}, lambda: "\n".join(ask_script("any.sh")))
     return answers, {(fault.state, fault.reason) for fault in faults}
 
 
@@ -132,7 +133,7 @@ def test_a_second_question_logs_in_again_only_if_the_connection_is_dead(logins, 
         monkeypatch.setattr(openssh, "END_SECONDS", 0.1)
     ask({"web": {}}, lambda *_: "first", silent)
     logins[0].signal(number)
-    answers, _ = ask({"web": {}}, lambda _, host: result(host, "echo second"), silent)
+    answers, _ = ask({"web": {}}, lambda: result(current, "echo second"), silent)
     assert (answers, len(logins)) == ({"web": (True, ["second"], [])}, count)
 
 
@@ -140,7 +141,7 @@ def test_an_early_login_runs_beside_another_hosts_question_and_is_not_repeated(l
     sessions.begin_logins({"web": {}, "db": {}})
     ask({"web": {}}, lambda *_: None, silent)
     assert len(logins) == 2
-    answers, _ = ask({"db": {}}, lambda _, host: result(host, "echo here"), silent)
+    answers, _ = ask({"db": {}}, lambda: result(current, "echo here"), silent)
     assert (answers, len(logins)) == ({"db": (True, ["here"], [])}, 2)
 
 

@@ -10,10 +10,10 @@ from pathlib import Path
 import pytest
 
 from consul_docker_host.core.run import run
-from pyinfra_deploy.facts import IsApplied
-from pyinfra_deploy.host import APPLY, INSTALL, consul_docker_host_removed
+from pyinfra_deploy.facts import APPLIED
+from pyinfra_deploy.host import consul_docker_host_removed
 from pyinfra_deploy.inventory import secret_data
-from pyinfra_deploy.inventory.data import with_defaults
+from pyinfra_deploy.inventory.current import use_data
 from pyinfra_deploy.inventory.index import Indexed
 from pyinfra_deploy.outcome import State, as_json
 from pyinfra_deploy.planning.schedule import REPAIRS
@@ -21,6 +21,7 @@ from pyinfra_deploy.remote import script
 from pyinfra_deploy.ssh.session import run_steps, silent
 from pyinfra_deploy.steps import application_secrets
 from pyinfra_deploy.steps.application_secrets import LOG_IN, WRITE
+from pyinfra_deploy.steps.names import APPLY, INSTALL
 from tests.unit.pyinfra_deploy.kit import with_drive
 from tests.unit.pyinfra_deploy.ssh.test_session import as_it_should_be, fake, plan
 
@@ -66,8 +67,8 @@ def deploy(tmp_path, monkeypatch):
 
     def run(data, *, dry=False):
         def steps():
-            application_secrets.require_fit(with_defaults(data))
-            application_secrets.write(with_defaults(data), "deb")
+            application_secrets.require_fit(use_data(data))
+            application_secrets.write(use_data(data))
 
         return run_steps({"@local": {}}, steps, dry=dry, tell=silent)[0]
 
@@ -200,7 +201,7 @@ def test_a_dollar_is_accepted_in_single_quotes_and_before_a_known_variable(tmp_p
 def test_a_secret_precedes_the_installation_and_is_applied(tmp_path):
     stale = as_it_should_be() | {"private-state.sh": ["asked", f"/{SHOP}"]}
     data = secrets(tmp_path) | {"cdh_applications": "all"}
-    steps = plan({"@fake/a": fake(tmp_path, stale | {"installed.sh": ["deb", "0.0.9"]}, **data)})["@fake/a"].changed
+    steps = plan({"@fake/a": fake(tmp_path, stale | {"read_installed": ["deb", "0.0.9"]}, **data)})["@fake/a"].changed
     assert steps.index(WRITE) < steps.index(INSTALL)
     assert plan({"@fake/a": fake(tmp_path, stale, **secrets(tmp_path))})["@fake/a"].changed == (WRITE, APPLY)
     assert {WRITE, LOG_IN} <= REPAIRS
@@ -210,9 +211,8 @@ def test_a_secret_precedes_the_installation_and_is_applied(tmp_path):
     assert (removal.state, SHOP in str(removal)) == (State.PLANNED, False)
 
 
-def test_a_secret_of_an_interrupted_deploy_is_applied(tmp_path, monkeypatch):
-    monkeypatch.setattr(IsApplied, "command", lambda self, paths: f"newer {' '.join(paths)}")  # noqa: ARG005
-    answers = {f"newer /etc/default/consul-docker-host /{SHOP}": ["asked", f"/{SHOP}"], "newer": "asked"}
+def test_a_secret_of_an_interrupted_deploy_is_applied(tmp_path):
+    answers = {f"read_unapplied {APPLIED} /etc/default/consul-docker-host /{SHOP}": f"/{SHOP}"}
     host = fake(tmp_path, answers | as_it_should_be() | {"private-state.sh": "asked"}, **secrets(tmp_path))
     assert plan({"@fake/a": host})["@fake/a"].changed == (APPLY,)
 

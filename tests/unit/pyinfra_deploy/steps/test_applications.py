@@ -7,7 +7,7 @@ import pytest
 from pyinfra_deploy.inventory.data import applications_of, mistakes, settings_lines, with_defaults
 from pyinfra_deploy.inventory.instructions import KEY, Instructions
 from pyinfra_deploy.inventory.project import read_project
-from pyinfra_deploy.operations import application_states, is_fine
+from pyinfra_deploy.remote.check_report import application_states, is_fine
 from pyinfra_deploy.remote.scripts import healthy
 from tests.unit.acceptance.test_applications import CRASHED, DEAF, JOB, SERVES, Clock
 from tests.unit.kit import fake_program
@@ -126,11 +126,11 @@ def test_compose_2_is_installed_if_a_repository_has_it(tmp_path, name, version, 
     fake_program(tmp_path / "bin", "dpkg", '[ "$1" != -s ] || echo "Status: install ok installed"')
     fake_program(tmp_path / "bin", "apt-cache", f'[ "$2" != {name} ] || echo "  Candidate: {version}"')
     logging(tmp_path, "apt-get", '[ "$1" = update ] || touch "$HOME/installed"')
-    assert on_host(tmp_path, "compose.sh").stdout == "missing\n"
+    assert on_host(tmp_path, "read_compose").stdout == "missing\n"
     done = on_host(tmp_path, "compose.sh", "deb")
     assert [line.split()[-1] for line in log_of(tmp_path)] == [name if is_installed else "update"]
     assert (done.returncode, "need Docker Compose 2" in done.stderr) == ((0, False) if is_installed else (1, True))
-    assert on_host(tmp_path, "compose.sh").stdout == ("" if is_installed else "missing\n")
+    assert on_host(tmp_path, "read_compose").stdout == ("" if is_installed else "missing\n")
 
 
 @pytest.mark.parametrize(("state", "age", "looks"), [("active", 60, 1), ("active", 2, 2), ("inactive", 60, 2)])

@@ -4,11 +4,12 @@ import pytest
 
 from consul_docker_host.core.run import run
 from host_program.settings import membership
+from pyinfra_deploy.facts import MEMBERSHIP, member_in
 from pyinfra_deploy.inventory.data import DECIDED, DEFAULTS
-from pyinfra_deploy.operations import with_block
-from pyinfra_deploy.remote import script
-from pyinfra_deploy.steps.cluster import DIRECTORY, Entry, HostMember, Member, fault
+from pyinfra_deploy.steps.cluster import Entry, Member, fault
+from pyinfra_deploy.steps.files import with_block
 from tests.support.authorities import authorities
+from tests.support.observing import reading
 
 CLIENT = Member(cluster="ours", role="client", datacenter="dc1")
 OURS = Entry(servers=("a",), cluster="ours")
@@ -18,12 +19,12 @@ def test_the_deploy_knows_the_host_s_membership(tmp_path):
     directory = tmp_path / "cluster"
     server = membership.Member("server", "eu")
     assert (membership.DIRECTORY, {*membership.values(server)}) == (
-        DIRECTORY,
+        MEMBERSHIP,
         {"ROLE", "DATACENTER", *DECIDED.values()},
     )
 
     def read():
-        return HostMember().process(run(["sh", "-c", script.command("member.sh", str(directory))]).stdout.splitlines())
+        return member_in(run(["sh", "-c", reading("read_member", str(directory))]).stdout)
 
     assert read() == Member()
     directory.mkdir()
@@ -37,8 +38,8 @@ def test_a_host_stays_in_its_cluster_when_the_ca_is_extended(tmp_path):
     digests = {}
     for name, text in authorities(tmp_path).items():
         (tmp_path / "ca.pem").write_text(text)
-        answer = run(["sh", "-c", script.command("member.sh", str(tmp_path))]).stdout
-        digests[name] = HostMember().process(answer.splitlines()).cluster
+        answer = run(["sh", "-c", reading("read_member", str(tmp_path))]).stdout
+        digests[name] = member_in(answer).cluster
     assert digests["first"] == digests["extended"] != digests["other"]
 
 
@@ -47,7 +48,6 @@ def test_a_host_stays_in_its_cluster_when_the_ca_is_extended(tmp_path):
     [
         ({}, Member(), OURS, ['DATACENTER="dc1"'], ""),
         ({"cdh_datacenter": "DC1"}, CLIENT, Entry(refusal="no"), ['ROLE="client"'], ""),
-        ({}, None, OURS, [], "gives no answer about its cluster"),
         ({}, Member(), Entry(refusal="no"), [], "is not a member yet, and no"),
         (
             {},

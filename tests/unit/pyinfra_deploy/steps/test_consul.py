@@ -11,9 +11,9 @@ from tests.unit.pyinfra_deploy.ssh.test_session import as_it_should_be, fake, pl
 
 def planned(tmp_path, setting, *, have="", pin="", program="", family="deb", **data):
     answers = {
-        "installed.sh '' consul-docker-host": ["deb", "0.1.0"],
-        "installed.sh '' consul": [family, *filter(None, [have])],
-        "pinned.sh deb": [pin] if pin else [],
+        "read_installed '' consul-docker-host": ["deb", "0.1.0"],
+        "read_installed '' consul": [family, *filter(None, [have])],
+        "read_pin": [pin] if pin else [],
         "offered.sh deb": ["1.22.7-1", "2.0.3-1"],
         "consul.sh version": ["asked", *filter(None, [program])],
     }

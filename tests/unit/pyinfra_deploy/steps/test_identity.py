@@ -3,7 +3,7 @@
 import pytest
 
 from pyinfra_deploy.inventory.data import name_mistakes
-from pyinfra_deploy.steps.identity import Cluster, identity_questions
+from pyinfra_deploy.record.history import Cluster
 
 
 @pytest.mark.parametrize(
@@ -12,12 +12,6 @@ from pyinfra_deploy.steps.identity import Cluster, identity_questions
 )
 def test_only_a_known_difference_makes_another_cluster(ca, peers, is_other):
     assert Cluster(ca=ca, peers=frozenset(peers)).is_other(Cluster(ca="ours", peers=frozenset("abc"))) is is_other
-
-
-@pytest.mark.parametrize("line", ["unusable python3 is missing", "null", "[]"])
-def test_a_broken_host_or_a_forming_cluster_has_no_servers(line):
-    peers, _ = identity_questions(with_peers=True)[-1]
-    assert not peers().process([line])
 
 
 @pytest.mark.parametrize("name", [True, 0, ["shop"], "a,b", "my shop", "-a"])

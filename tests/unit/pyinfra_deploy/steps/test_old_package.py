@@ -6,7 +6,7 @@ import pytest
 
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT
-from pyinfra_deploy.remote import script
+from tests.support.observing import reading
 from tests.support.simulation.agent import Agent
 from tests.support.simulation.events import Command
 from tests.support.simulation.fleet import SimulatedFleet
@@ -25,7 +25,7 @@ def fleet(tmp_path, monkeypatch):
     assert made.deploy().code == 0
     made.release()
     assert made.deploy().code == 0
-    monkeypatch.setattr(Scripts, "old_package_sh", lambda self: self.host.name == "a" and "old")
+    monkeypatch.setattr(Scripts, "read_old_package", lambda self: self.host.name == "a" and "old")
     monkeypatch.setattr(Agent, "lock", lambda *_: pytest.fail("the lock was taken"))
     return made
 
@@ -68,7 +68,7 @@ def test_the_status_shows_the_upgrade_and_the_other_hosts(fleet):
 
 
 def test_each_old_host_gets_the_command_of_its_package_manager(fleet, monkeypatch):
-    monkeypatch.setattr(Scripts, "old_package_sh", lambda self: self.host.name != "s1" and "old")
+    monkeypatch.setattr(Scripts, "read_old_package", lambda self: self.host.name != "s1" and "old")
     fleet.project.more_data["b"] = {"ssh_user": "admin", "_sudo": True}
     text = refusal(fleet, Command(action="deploy")).text
     file = f"acme-{fleet.hosts['b'].package_version}.noarch.rpm"
@@ -87,7 +87,7 @@ def test_each_old_host_gets_the_command_of_its_package_manager(fleet, monkeypatc
 def test_a_users_own_deploy_stops_with_the_upgrade_from_the_repository(tmp_path, manager, step):
     (tmp_path / "key.asc").write_text("-----BEGIN PGP PUBLIC KEY BLOCK-----\n")
     data = {"cdh_repository_url": "https://packages.example", "cdh_repository_key": str(tmp_path / "key.asc")}
-    answers = as_it_should_be() | {"old-package.sh": "old", "installed.sh": [manager, "7.0.0"]}
+    answers = as_it_should_be() | {"read_old_package": "old", "read_installed": [manager, "7.0.0"]}
     outcome = plan({"@fake/a": fake(tmp_path, answers, cdh_version="1.2.0", **data)}, dry=False)["@fake/a"]
     assert (outcome.is_good, outcome.changed) == (False, ())
     assert outcome.reason.endswith(f"run there as root: {step}")
@@ -113,4 +113,4 @@ def test_an_old_package_is_known_by_its_files(tmp_path, root, registered, answer
     if root:
         (tmp_path / "usr/lib").mkdir(parents=True)
         (tmp_path / "usr/lib/consul-docker-host").symlink_to(root)
-    assert run(shlex.split(script.command("old-package.sh")), env=environment).stdout == answer
+    assert run(shlex.split(reading("read_old_package")), env=environment).stdout == answer

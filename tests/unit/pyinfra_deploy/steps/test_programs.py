@@ -5,6 +5,7 @@ import shutil
 import pytest
 
 from pyinfra_deploy.remote import script
+from tests.support.observing import reading
 from tests.unit.kit import fake_program
 from tests.unit.snippets.test_programs import MANAGER, keys, machine
 
@@ -48,7 +49,8 @@ def run(host, system, *words):
     name, _, version = system.partition("-")
     if name != "debian":
         (host.root / "bin/apt-get").unlink(missing_ok=True)
-    text = script.command(*words).replace("/run/", f"{host.root}/run/").replace("/opt/", f"{host.root}/opt/")
+    command = reading(*words) if words[0].startswith("read_") else script.command(*words)
+    text = command.replace("/run/", f"{host.root}/run/").replace("/opt/", f"{host.root}/opt/")
     like = "rhel" if name == "rocky" else ""
     done = host.install("", name, f"VERSION_ID={version}\nVERSION_CODENAME=jammy\nID_LIKE={like}", text)
     assert done.returncode == 0, done.output
@@ -86,7 +88,7 @@ def test_bare_host_gets_the_repositories_of_the_plan_and_one_refresh_for_each(ho
     assert len(sources(host)) == len(urls)
     assert all(url in "".join(sources(host)) for url in urls)
     assert "max-size" in (host.root / "etc/docker/daemon.json").read_text()
-    assert run(host, system, "pinned.sh", "deb" if "debian" in system else "rpm") == ["1.14"]
+    assert run(host, system, "read_pin") == ["1.14"]
 
 
 def test_consul_comes_from_a_repository_that_the_host_has(host):
@@ -101,13 +103,13 @@ def test_compose_alone_leaves_docker_and_consul_as_they_are(host):
     install(host, "debian-13", "compose")
     assert host.log == ["update", "docker-compose", "python3"]
     assert not (host.root / "etc/docker").exists()
-    assert run(host, "debian-13", "programs-found.sh") == ["asked", "engine", "docker"]
+    assert run(host, "debian-13", "read_programs") == ["engine", "docker"]
 
 
 def test_docker_of_an_interrupted_installation_counts_as_missing(host):
     install(host, "fedora-10", "docker")
     fake_program(host.root / "bin", "systemctl", "exit 1")
-    assert run(host, "fedora-10", "programs-found.sh") == ["asked", "docker", "new-docker"]
+    assert run(host, "fedora-10", "read_programs") == ["docker", "new-docker"]
 
 
 @pytest.mark.parametrize("system", ["amzn-2023", "rocky-10", "debian-12"])

@@ -1,11 +1,15 @@
 """The scripts that find and refuse removals: with the real apt, and with what dnf and zypper print."""
 
 import shutil
+from collections import namedtuple
 
 import pytest
 
 from pyinfra_deploy.inventory.content import metadata_of
-from pyinfra_deploy.observing.host_removals import SimulatedInstallation, Simulation, encoded_files
+from pyinfra_deploy.observing.host_removals import encoded_files, with_simulation
+from pyinfra_deploy.outcome import Outcome, State
+from pyinfra_deploy.planning.hosts import Observed
+from pyinfra_deploy.remote import script
 from tests.support.apt_root import AptRoot
 from tests.unit.pyinfra_deploy.remote.test_script import log_of, logging, on_host
 
@@ -67,13 +71,16 @@ def host(tmp_path):
     return root
 
 
+Simulation = namedtuple("Simulation", "removed unknown", defaults=({}, ()))
+
+
 def simulated(host, *targets, package=None, files=None):
-    fact = SimulatedInstallation()
     if package:
         files = {"new.deb": metadata_of(package)}
         targets = ("./new.deb", *targets)
-    command = fact.command("deb", targets)
-    return fact.process(host.run(command, encoded_files(files or {})).stdout.splitlines())
+    output = host.run(script.command("removals.sh", "deb", *targets), encoded_files(files or {})).stdout
+    seen = with_simulation(Observed(compared=Outcome(host="a", state=State.PLANNED)), output.splitlines())
+    return Simulation(removed={each.name: each.programs for each in seen.removes}, unknown=seen.unsimulated)
 
 
 @WITH_APT

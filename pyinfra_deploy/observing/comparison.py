@@ -1,7 +1,6 @@
-"""Read what a plan needs of the host whose steps pyinfra has just compared. Nothing is changed here."""
+"""Derive what a plan needs from the state of the host whose steps have just been planned. Nothing is changed here."""
 
-import json
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -10,10 +9,14 @@ from pyinfra.context import host
 
 from consul_docker_host.core.versions import version_key
 from consul_docker_host.settings.secret_owners import ENV_FILE
-from pyinfra_deploy import operations
-from pyinfra_deploy.facts import SETTINGS_FILE, Check, Installed, IsApplied, Itself, RunsServer
-from pyinfra_deploy.host import applied_paths, host_data
+from pyinfra_deploy.facts import (
+    SETTINGS_FILE,
+    Stored,
+    applied_paths,
+    observe,
+)
 from pyinfra_deploy.inventory.additions import SUBJECTS, Addition, Kind, Needs
+from pyinfra_deploy.inventory.current import host_data
 from pyinfra_deploy.inventory.data import APPLICATIONS as KEY
 from pyinfra_deploy.inventory.data import (
     SETTINGS,
@@ -21,23 +24,35 @@ from pyinfra_deploy.inventory.data import (
     key_of,
     must_be_ok,
     package_name,
+    private_files_of,
     project_of,
     secret_text,
     text_of,
 )
 from pyinfra_deploy.inventory.index import applications_index, built_in_selection, package_version, withheld
 from pyinfra_deploy.observing import closed_ports
-from pyinfra_deploy.observing.host_secrets import found_secrets, with_wanted
+from pyinfra_deploy.observing.host_secrets import changed_secrets, found_secrets, with_wanted
 from pyinfra_deploy.observing.new_package import APPLICATIONS, NewPackage, application_at, new_package
+from pyinfra_deploy.operations import (
+    differences_of_host,
+)
 from pyinfra_deploy.outcome import Outcome, State
 from pyinfra_deploy.planning.hosts import ClosedPort, Names, Observed, PackageChange
-from pyinfra_deploy.remote.check_report import drift_of, lines_of
-from pyinfra_deploy.remote.comparison import known
-from pyinfra_deploy.remote.plan_facts import FileDigests, Stored, StoredApplications
+from pyinfra_deploy.remote.check_report import (
+    application_states,
+    drift_of,
+    is_consul_current,
+    is_fine,
+    lines_of,
+    outdated_applications,
+)
+from pyinfra_deploy.remote.questions import ask_once
 from pyinfra_deploy.remote.repository import NAME
 from pyinfra_deploy.remote.script import one_line
 from pyinfra_deploy.steps import application_secrets, consul_key
-from pyinfra_deploy.steps.program_facts import needs_of
+from pyinfra_deploy.steps.consul import file_version
+from pyinfra_deploy.steps.package import is_version, local_package
+from pyinfra_deploy.steps.programs import needs_of
 from pyinfra_deploy.steps.releases import read_history
 lazy from host_program.applications import env_file
 
@@ -57,20 +72,22 @@ _BESIDE_CONSUL = (
 _UNITS_WITH_APPLICATIONS = (f"/systemd/system/{NAME}.target", f"/docker.service.d/53-{NAME}-applications.conf")
 
 
-class HostState:
-    """The answers of the current host. ``differences`` has the subjects in which the steps have found one."""
+class Comparison:
+    """The current host beside its data. ``differences`` has the subjects in which the steps have found one."""
 
     def __init__(self, *, is_chosen: bool, package: NewPackage | None = None) -> None:
         self.data = host_data()
-        self.check = known(Check)
-        self.differences: Mapping[str, Any] = host.connector_data.get(operations.DIFFERENCES, {})
-        self.installed: Installed = operations.installed(self.data["cdh_manager"], package_name(self.data))
+        self.state = observe("check", "agent")
+        self.check, self.installed = self.state.check, self.state.package
+        self.differences = differences_of_host()
         self.package = package or new_package(self.data, self.installed.family)
-        self.states = operations.application_states(self.check)
+        self.states = application_states(self.check)
         # The data of a host that --limit leaves out were not validated, so its secrets may be missing.
         self.secrets = new_secrets(self.data) if is_chosen else {}
         has_none = self.package is not None and not self.package.applications and not self.states
-        self.stored = Stored() if has_none else known(StoredApplications, _stdin=digests_of(self.secrets))
+        self.stored = Stored() if has_none else observe("applications").applications
+        compared = self.secrets if self.stored != Stored() else {}
+        self.changed_secrets = {name: changed_secrets(self.stored, name, values) for name, values in compared.items()}
         self.is_unread = bool(self.installed.version) and not has_none and self.stored == Stored()
 
     def as_found(self) -> Observed:
@@ -84,11 +101,11 @@ class HostState:
             restarts=(),
             data={name: tuple(map(one_line, places)) for name, places in self.stored.data.items()},
             required=self._required(),
-            history=read_history(self.data),
+            history=read_history(),
             is_unread=self.is_unread,
-            is_outdated=bool(operations.outdated_applications(self.check)),
+            is_outdated=bool(outdated_applications(self.check)),
             drift=drift_of(self.check, self.data["cdh_may_break"]),
-            agent=known(Itself),
+            agent=self.state.agent,
             sees_leader=any(line["state"] == "ok" for line in lines_of(self.check, "joined")),
             secret_values=found_secrets(self.data, self.stored, self.check),
         )
@@ -102,7 +119,7 @@ class HostState:
         """Return also what the steps would change."""
         files = self.changed_files()
         variables = {name: self.changed_variables(name) for name in self.stored.started}
-        secrets = {name: self.stored.secrets.get(name, {}).get("changed") for name in self.stored.started}
+        secrets = {name: self.changed_secrets.get(name) for name in self.stored.started}
         found = self.as_found()
         return replace(
             found,
@@ -139,7 +156,7 @@ class HostState:
                     yield from closed_ports.of_package(self.stored, name, self.package, values)
 
     def _needs(self) -> Needs:
-        needs = needs_of(self.data, self.installed.family)
+        needs = needs_of(self.data)
         extras = (Addition(kind=Kind.EXTRA, name=name) for name in self.differences.get(SUBJECTS[Kind.EXTRA], ()))
         return replace(needs, additions=(*needs.additions, *extras))
 
@@ -167,18 +184,18 @@ class HostState:
         if self.package is None:
             return None
         name = self.installed.other or package_name(self.data)
-        return self.package.differing(known(FileDigests, family=self.installed.family, package=name))
+        return self.package.differing(digests_in(ask_once("digests.sh", self.installed.family, name)))
 
     def restarts(self, files: set[str]) -> Names:
         """Return the applications whose files, variables or secrets change."""
         names = {application_at(path) for path in files if path.startswith(APPLICATIONS)}
-        names |= {name for name, secrets in self.stored.secrets.items() if secrets["changed"]}
+        names |= {name for name, changed in self.changed_secrets.items() if changed}
         names |= {name for name, paths in self.stored.watched.items() if {*self.differences, *files} & {*paths}}
-        return tuple(sorted(names.union(operations.outdated_applications(self.check))))
+        return tuple(sorted(names.union(outdated_applications(self.check))))
 
     def changed_variables(self, name: str) -> Names:
         """Return the names of an application's variables that change, in its secrets or in the package."""
-        names = set(self.stored.secrets.get(name, {}).get("changed", ()))
+        names = set(self.changed_secrets.get(name, ()))
         if self.package:
             before = values_in(self.stored.variables.get(name, ""))
             after = values_in(self.package.variables_of(name))
@@ -191,7 +208,7 @@ class HostState:
         # With a repository, the installed version is all that can tell what the application needs.
         installed = self._required() or {}
         required = installed if index is None else {each.name: each.variables for each in index}
-        filled = self.stored.secrets.get(name, {}).get("filled", ())
+        filled = self.stored.filled.get(name, ())
         values = self.secrets[name]
         expected = dict.fromkeys((*required.get(name, ()), *values))
         return tuple(key for key in expected if key in filled and not values.get(key, "").strip())
@@ -201,21 +218,19 @@ class HostState:
         name = package_name(self.data)
         have = self.installed
         if "package" in self.differences:
-            before = one_line(have.version or have.other_version or have.partial)
-            yield PackageChange(name=name, before=before, after=self.new_version(), replaces=one_line(have.other))
+            yield PackageChange(name=name, before=have.any_version, after=self.new_version(), replaces=have.other)
         source = str(self.data["cdh_consul"])
         if "consul" in self.differences and source:
-            version = operations.file_version(source) if source.endswith((".deb", ".rpm")) else source
-            before = one_line(operations.installed(self.data["cdh_manager"], "consul").version)
-            yield PackageChange(name="consul", before=before, after=version)
+            version = file_version(source) if source.endswith((".deb", ".rpm")) else source
+            yield PackageChange(name="consul", before=observe("consul").consul.version, after=version)
 
     def new_version(self) -> str:
         """Return the version that the host is to get."""
         family = self.installed.family
         name = package_name(self.data)
         if not self.data["cdh_repository_url"]:
-            return package_version(operations.local_package(self.data["cdh_packages"], family, name), family, name)
-        is_same = operations.is_version(self.installed, self.data["cdh_version"])
+            return package_version(local_package(self.data["cdh_packages"], family, name), family, name)
+        is_same = is_version(self.installed, self.data["cdh_version"])
         return self.installed.version if is_same else str(self.data["cdh_version"])
 
     def keeps_programs(self, files: set[str]) -> bool:
@@ -245,30 +260,27 @@ class HostState:
     def _has_same_settings(self) -> bool:
         if self.package is None or "package" not in self.differences:
             return True
-        built_in = self.stored.built_in or known(StoredApplications, _stdin=digests_of({})).built_in
+        built_in = self.stored.built_in or observe("applications").applications.built_in
         return self.package.has_settings(built_in)
 
     def _application_secrets(self) -> set[str]:
-        return {path for path in application_secrets.files_of(self.data) if not path.startswith("/etc/consul.d/")}
+        return {path for path in private_files_of(self.data) if not path.startswith("/etc/consul.d/")}
 
     def _upgrades_unmanaged_server(self) -> bool:
         has_package = self.installed.version or self.installed.other
-        return "consul" in self.differences and not has_package and bool(known(RunsServer))
+        return "consul" in self.differences and not has_package and self.state.runs_server
 
     def is_consul_settled(self) -> bool:
         """Return whether Consul runs with the host's present settings, however the applications are."""
-        if not self.check or not operations.is_consul_current(self.check):
+        if not self.check or not is_consul_current(self.check):
             return False
-        paths = applied_paths(self.data)
-        own = tuple(path for path in paths if path not in self._application_secrets())
-        # The comparison already has the first answer.
-        return bool(known(IsApplied, paths=paths) or known(IsApplied, paths=own))
+        return observe("unapplied").has_applied({*applied_paths(self.data)} - self._application_secrets())
 
     def is_settled(self) -> bool:
         """Return whether the host is healthy, and runs with its present settings."""
-        is_healthy = operations.is_fine(self.check, self.data["cdh_may_break"], must_be_ok(self.data))
-        is_current = operations.is_consul_current(self.check) and known(IsApplied, paths=applied_paths(self.data))
-        return is_healthy and bool(is_current)
+        is_healthy = is_fine(self.check, self.data["cdh_may_break"], must_be_ok(self.data))
+        is_current = is_healthy and is_consul_current(self.check)
+        return is_current and observe("unapplied").has_applied(applied_paths(self.data))
 
 
 def belongs_to_applications(path: str) -> bool:
@@ -297,7 +309,7 @@ def values_in(text: str) -> dict[str, str]:
     return {each.name: each.value for each in env_file.entries(text)}
 
 
-def digests_of(secrets: Values) -> str:
-    """Return the input of StoredApplications."""
-    digests = {name: {key: operations.digest_of(text) for key, text in own.items()} for name, own in secrets.items()}
-    return json.dumps(digests)
+def digests_in(lines: Iterable[str]) -> dict[str, str]:
+    """Parse the lines of scripts/digests.sh; dpkg's paths are relative, and rpm lists directories without a digest."""
+    entries = (line.partition(" ") for line in lines)
+    return {f"/{path.lstrip(' /')}": digest for digest, _, path in entries if digest.strip("0")}
