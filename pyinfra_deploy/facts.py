@@ -5,7 +5,7 @@ A state never contains a secret, only its digest.
 
 import json
 import shlex
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Annotated, Any, Literal
 
@@ -34,9 +34,22 @@ RECORD = f"{RELEASES}/revision.json"
 DATA_ID = f"/var/lib/{NAME}-data-id"
 # Every public file that a deploy may write, and Consul's secrets.
 WRITTEN = (*map(secret_target, SECRETS), *source_files(), *KEY_FILES.values())
+_ENV_FILE = script.HOST_PROGRAM / "applications/env_file.py"
 _STATE = "consul_docker_host_state"
-# These members of a state start a program or need validated data, so they are read only on request.
-type Extra = Literal["consul", "unapplied", "lacks_compose", "key", "check", "agent", "peers", "applications"]
+# These members of a state take long or need validated data, so they are read only on request.
+type Extra = Literal[
+    "content",
+    "consul",
+    "key",
+    "lacks_compose",
+    "unapplied",
+    "check",
+    "applications",
+    "agent",
+    "agent_start",
+    "peers",
+    "runs_server",
+]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -153,7 +166,6 @@ class HostState(BaseModel, frozen=True):
     """What a host has and runs. The members with a default are those of ``Extra``."""
 
     package: Annotated[Installed, PlainValidator(installed_in)]
-    content: _Pairs  # the digest of the package's content, by family
     has_old_package: _Flag  # of a release before 0.6.0, whatever its name and version are
     pin: _Line  # the series or release at which the package manager keeps Consul
     programs: _Lines
@@ -162,18 +174,19 @@ class HostState(BaseModel, frozen=True):
     settings: _Text  # the host's own file, which names files with secrets but contains none
     member: Annotated[Member, PlainValidator(member_in)]
     signs: _Lines  # that the host runs Consul, or has been a member of a cluster
-    runs_server: _Flag
-    # What changes with each start of Consul's own unit; empty unless that runs.
-    agent_start: Annotated[str, PlainValidator(lambda text: text if "ActiveState=active" in _lines_in(text) else "")]
     record: Annotated[Record, PlainValidator(record_in)]
     releases: _Text
     data_id: _Line
 
+    content: _Pairs = {}  # the digest of the package's content, by family
     consul: Annotated[Installed, PlainValidator(installed_in)] = Installed(family="", version="")
     unapplied: _Lines = (APPLIED,)  # those of applied_paths that are newer than the last rendering
     lacks_compose: _Flag = False  # the host has Docker, but not Compose 2
     key: _Pairs = {}  # the lines of scripts/key-state.sh
     check: Annotated[dict[str, Any] | None, PlainValidator(check_in)] = None
+    runs_server: _Flag = False
+    # What changes with each start of Consul's own unit; empty unless that runs.
+    agent_start: Annotated[str, PlainValidator(lambda text: text if "ActiveState=active" in text else "")] = ""
     # Who the agent is: node, address, datacenter, role, consul (its version) and joined; empty without one.
     agent: Annotated[Mapping[str, Any], PlainValidator(lambda text: replies_in(text)[0].value or {})] = {}
     # The servers of its cluster: https://developer.hashicorp.com/consul/api-docs/status
@@ -233,7 +246,6 @@ def _readers(data: Mapping[str, Any]) -> dict[str, tuple[str, ...]]:
     """Return the function of observe.sh, with its arguments, for each member that every state has."""
     return {
         "package": ("read_installed", data["cdh_manager"], package_name(data)),
-        "content": ("read_content", package_name(data)),
         "has_old_package": ("read_old_package",),
         "pin": ("read_pin",),
         "programs": ("read_programs",),
@@ -242,8 +254,6 @@ def _readers(data: Mapping[str, Any]) -> dict[str, tuple[str, ...]]:
         "settings": ("read_text", SETTINGS_FILE),
         "member": ("read_member", MEMBERSHIP),
         "signs": ("read_signs",),
-        "runs_server": ("read_server",),
-        "agent_start": ("read_agent_start",),
         "record": ("read_text", RECORD),
         "releases": ("read_releases", RELEASES),
         "data_id": ("read_text", DATA_ID),
@@ -251,20 +261,24 @@ def _readers(data: Mapping[str, Any]) -> dict[str, tuple[str, ...]]:
 
 
 def _reader_of(extra: Extra, data: Mapping[str, Any]) -> tuple[str, ...]:
-    match extra:
-        case "consul":
-            return "read_installed", data["cdh_manager"], "consul"
-        case "unapplied":
-            return "read_unapplied", APPLIED, *applied_paths(data)
-        case "key":
-            return "read_key_state", *key_arguments(data)
-        case "agent" | "peers":
-            asked = {"action": "itself"} if extra == "agent" else {"action": "api", "arguments": ["status/peers"]}
-            return "read_agent", script.text_of("agent.py"), json.dumps([asked])
-        case "applications":
-            env_file = (script.HOST_PROGRAM / "applications/env_file.py").read_text()
-            return "read_by_python", script.text_of("applications.py"), env_file
-    return ("read_check",) if extra == "check" else ("read_compose",)
+    readers: dict[Extra, Callable[[], tuple[str, ...]]] = {
+        "content": lambda: ("read_content", package_name(data)),
+        "consul": lambda: ("read_installed", data["cdh_manager"], "consul"),
+        "key": lambda: ("read_key_state", *key_arguments(data)),
+        "lacks_compose": lambda: ("read_compose",),
+        "unapplied": lambda: ("read_unapplied", APPLIED, *applied_paths(data)),
+        "check": lambda: ("read_check",),
+        "applications": lambda: ("read_by_python", script.text_of("applications.py"), _ENV_FILE.read_text()),
+        "agent": lambda: _asking_agent("itself"),
+        "agent_start": lambda: ("read_agent_start",),
+        "peers": lambda: _asking_agent("api", "status/peers"),
+        "runs_server": lambda: ("read_server",),
+    }
+    return readers[extra]()
+
+
+def _asking_agent(action: str, *arguments: str) -> tuple[str, ...]:
+    return "read_agent", script.text_of("agent.py"), json.dumps([{"action": action, "arguments": arguments}])
 
 
 def applied_paths(data: Mapping[str, Any]) -> tuple[str, ...]:

@@ -96,7 +96,9 @@ def consul_docker_host(**arguments: object) -> None:
 
 def extras_of(data: Mapping[str, Any]) -> Iterator[Extra]:
     """Yield the further members of a host's state that the steps need."""
-    yield from ("key", "unapplied", "check")
+    yield from ("content", "key", "unapplied", "check")
+    if not data["cdh_role"]:
+        yield "runs_server"
     if data["cdh_consul"] or consul.setting_of(data):
         yield "consul"
     if applications.may_need_compose(data):
@@ -107,7 +109,7 @@ def _refuse_unfit_host(data: dict[str, Any]) -> None:
     """Raise a DeployError before the first step, if the host cannot become what its data describe."""
     refuse_old_package(data)
     applications.note_states()
-    if not data["cdh_role"] and observe().runs_server:
+    if not data["cdh_role"] and observe("runs_server").runs_server:
         raise MissingRoleError
     if _lacks_consul(data):
         raise MissingConsulError

@@ -268,7 +268,7 @@ class Comparison:
 
     def _upgrades_unmanaged_server(self) -> bool:
         has_package = self.installed.version or self.installed.other
-        return "consul" in self.differences and not has_package and self.state.runs_server
+        return "consul" in self.differences and not has_package and observe("runs_server").runs_server
 
     def is_consul_settled(self) -> bool:
         """Return whether Consul runs with the host's present settings, however the applications are."""

@@ -53,7 +53,7 @@ class Observer:
 
 def plan_extras() -> Iterator[Extra]:
     """Yield the further members of the current host's state that a plan needs."""
-    yield from ("check", "agent")
+    yield from ("content", "check", "agent")
     project = project_of(host_data())
     if project is None or project.applications:
         yield "applications"
@@ -63,7 +63,7 @@ def has_other_package(hosts: Hosts) -> bool:
     """Return whether one of the hosts is to get another package, which is known much sooner than all that differs."""
 
     def question() -> bool:
-        data, state = host_data(), observe()
+        data, state = host_data(), observe("content")
         if data["cdh_repository_url"]:
             return not is_version(state.package, data["cdh_version"])
         family = state.package.family

@@ -135,7 +135,7 @@ def has_other_consul(compared: Outcome) -> bool:
 
 def read_status() -> dict[str, Any]:
     """Return who the host's agent is, what its own check finds, what it runs, and its record of deploys."""
-    observed = observe("check", "agent")
+    observed = observe("content", "check", "agent")
     check = observed.check or {}
     state = str(check.get("state") or "")
     item = next((each for each in check.get("links", ()) if each["state"] == state != "ok"), None)

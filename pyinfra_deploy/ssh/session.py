@@ -282,7 +282,7 @@ def run_steps(
                 checks[host.name] = host.connector_data.get(LAST_CHECK)
 
         def execute(host: Host) -> None:
-            agent = observe().agent_start if before[host.name] else ""
+            agent = observe("agent_start").agent_start if before[host.name] else ""
             for op_hash in list(host.op_hash_order):
                 if not run_shown(opened, host, op_hash):
                     note_failure(opened, host, op_hash, step_of(state, host, op_hash))
@@ -291,10 +291,11 @@ def run_steps(
                         after[host.name] = note_package(host)
                     return
             with still_connected(host):
+                is_steady = agent == observe("agent_start").agent_start != ""
                 after[host.name] = note_package(host)
             if after[host.name] and steps_with_commands(opened, host, dry=False):
                 host.connector_data[LAST_CHECK] = awaited_check(opened, host) or observe("check").check
-                if agent and agent == observe().agent_start:
+                if is_steady:
                     steady.add(host.name)
                 known = instructions_in(host.data.dict()).node if host.name in steady else ""
                 nodes[host.name] = known or node_of(observe("agent").agent)

@@ -125,7 +125,7 @@ def _new_version(have: Installed, version: str, name: str) -> str:
 
 def _other_content(have: Installed, digest: str) -> str:
     """Describe the change to another build of the installed version; empty if the host has that build."""
-    is_same = observe().content.get(have.family) == digest
+    is_same = observe("content").content.get(have.family) == digest
     return "" if is_same else f"{have.version} -> {have.version} with other content"
 
 

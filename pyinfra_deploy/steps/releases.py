@@ -63,7 +63,7 @@ def timestamp(moment: datetime) -> str:
 
 def read_history() -> History:
     """Return the history of the current host."""
-    state = observe()
+    state = observe("content")
     have = state.package
     first, _, text = state.releases.partition("\n")
     seconds, *files = first.split()
