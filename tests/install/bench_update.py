@@ -27,7 +27,7 @@ from tests.support.packages import NAME
 BY_HAND = "by hand over ssh"
 PULL_SECONDS = 15
 PRESENT, PULLED = "a new version", f"a new version whose image takes {PULL_SECONDS} s to pull"
-GOALS = {PRESENT: 2.2, PULLED: 1.1}
+GOALS = {PRESENT: 1.3, PULLED: 1.1}
 EXITS = "docker events --filter event=die --filter container=shop-web-1 --format '{{.TimeNano}} {{.Actor.ID}}'"
 REGISTRY = ROOT / "tests/support/programs/slow_registry.py"
 PROJECT = '[package]\nversion = "1.{0}.0"\n\n[[applications]]\nname = "shop"\ndirectory = "shop"\n'

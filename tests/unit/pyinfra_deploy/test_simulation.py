@@ -45,5 +45,5 @@ def test_search_finds_and_shortens_the_history_of_a_faulty_rollback(tmp_path, mo
 
 def test_unknown_command_fails_the_test(tmp_path, monkeypatch):
     monkeypatch.delattr(Scripts, "read_check")
-    with pytest.raises(NotImplementedError, match=r"check\.sh"):
+    with pytest.raises(NotImplementedError, match="read_check"):
         SimulatedFleet(tmp_path).deploy()
