@@ -45,13 +45,8 @@ from pyinfra_deploy.planning.risks import Verdict, last_instances, removable_pac
 from pyinfra_deploy.planning.schedule import Kind, Wave, after, count_of, removal_waves, waves_of
 from pyinfra_deploy.planning.waves import is_sound
 from pyinfra_deploy.reports.plan_report import plan_lines, risk_lines
-from pyinfra_deploy.ssh.session import (
-    Tell,
-    ask,
-    node_of,
-    run_steps,
-    silent,
-)
+from pyinfra_deploy.ssh.session import Tell, ask, silent
+from pyinfra_deploy.ssh.step_runner import node_of, run_steps
 from pyinfra_deploy.steps.health import sparing
 from pyinfra_deploy.steps.names import APPLY, INSTALL, JOIN
 

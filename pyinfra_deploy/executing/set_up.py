@@ -13,7 +13,8 @@ from pyinfra_deploy.operations import (
 )
 from pyinfra_deploy.outcome import Outcome
 from pyinfra_deploy.planning.hosts import Fleet
-from pyinfra_deploy.ssh.session import Tell, run_on_host, run_steps, session
+from pyinfra_deploy.ssh.session import Tell, run_on_host, session
+from pyinfra_deploy.ssh.step_runner import run_steps
 from pyinfra_deploy.steps import application_secrets, programs
 from pyinfra_deploy.steps.names import LOG_IN
 from pyinfra_deploy.steps.programs import installs_missing

@@ -13,7 +13,8 @@ from rich.table import Table
 from rich.text import Text
 
 from consul_docker_host.core.report import is_terminal, say
-from pyinfra_deploy.ssh.session import FAILING, Tell
+from pyinfra_deploy.ssh.session import Tell
+from pyinfra_deploy.ssh.step_runner import FAILING
 
 # After so many seconds without a line, one says what is running, with the steps of a few hosts.
 SILENT_SECONDS = 5.0

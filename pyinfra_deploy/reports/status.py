@@ -30,11 +30,8 @@ from pyinfra_deploy.remote.check_report import (
 from pyinfra_deploy.remote.script import one_line, printable
 from pyinfra_deploy.reports import inventory_keys, running
 from pyinfra_deploy.ssh.advice import as_root_on
-from pyinfra_deploy.ssh.session import (
-    ask,
-    run_steps,
-    silent,
-)
+from pyinfra_deploy.ssh.session import ask, silent
+from pyinfra_deploy.ssh.step_runner import run_steps
 from pyinfra_deploy.steps.names import WAIT
 from pyinfra_deploy.steps.old_package import TOO_OLD, refuse_old_package
 from pyinfra_deploy.steps.releases import read_history

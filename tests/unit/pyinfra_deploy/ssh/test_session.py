@@ -16,7 +16,8 @@ from pyinfra_deploy.host import consul_docker_host, consul_docker_host_removed
 from pyinfra_deploy.inventory.current import host_data
 from pyinfra_deploy.inventory.instructions import KEY, Entry, Instructions
 from pyinfra_deploy.outcome import Outcome, State, as_json, summary
-from pyinfra_deploy.ssh.session import ask, run_steps
+from pyinfra_deploy.ssh.session import ask
+from pyinfra_deploy.ssh.step_runner import run_steps
 from pyinfra_deploy.steps import health
 from pyinfra_deploy.steps.files import plan_settings
 from pyinfra_deploy.steps.package import plan_package

@@ -18,7 +18,8 @@ from pyinfra_deploy.inventory.index import Indexed
 from pyinfra_deploy.outcome import State, as_json
 from pyinfra_deploy.planning.schedule import REPAIRS
 from pyinfra_deploy.remote import script
-from pyinfra_deploy.ssh.session import run_steps, silent
+from pyinfra_deploy.ssh.session import silent
+from pyinfra_deploy.ssh.step_runner import run_steps
 from pyinfra_deploy.steps import application_secrets
 from pyinfra_deploy.steps.application_secrets import LOG_IN, WRITE
 from pyinfra_deploy.steps.names import APPLY, INSTALL
@@ -60,7 +61,7 @@ def deploy(tmp_path, monkeypatch):
     """Run the steps for secrets alone, on this machine below tmp_path/host."""
     monkeypatch.setenv("CONSUL_DOCKER_HOST_ROOT", str(tmp_path / "host"))
     monkeypatch.setattr("pyinfra_deploy.ssh.session.no_root", lambda *_: "")
-    monkeypatch.setattr("pyinfra_deploy.ssh.session.note_package", lambda _: "")
+    monkeypatch.setattr("pyinfra_deploy.ssh.step_runner.note_package", lambda _: "")
     monkeypatch.setattr(application_secrets, "own_settings", str)
     # gevent's Popen runs Python after a fork, which is unsafe beside the threads of a pytest worker.
     monkeypatch.setattr("pyinfra.connectors.util.Popen", subprocess.Popen)
