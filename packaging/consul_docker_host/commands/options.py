@@ -114,6 +114,7 @@ GROUPS = {
     "bench": "test",
     "bench.record": "",
     "deploy": "deploy",
+    "deploy.init": "",
     "deploy.keys": "",
     "docs": "docs",
     "image": "image",
