@@ -143,25 +143,22 @@ def matches(words: tuple[str, ...], packet: Packet) -> tuple[Match, str, bool]:
 def _match_option(option: str, rest: Iterator[str], packet: Packet) -> Match:
     if option == "-f":
         return False
-    if not option.startswith("-"):
-        # A further value of an unknown option, which has made the result unknown.
-        return None
-    value = next(rest, "")
     is_output = packet.hook == OUTPUT
-    matching: dict[str, Callable[[], Match]] = {
-        "-s": lambda: is_within(packet.source, value),
-        "-d": lambda: is_within(packet.destination, value),
+    matching: dict[str, Callable[[str], Match]] = {
+        "-s": lambda value: is_within(packet.source, value),
+        "-d": lambda value: is_within(packet.destination, value),
         # Our own packets have no interface for input, and the others have none for output.
-        "-i": lambda: not is_output and is_named(packet.interface, value, "+"),
-        "-o": lambda: is_output and is_named(packet.interface, value, "+"),
-        "-p": lambda: value in {packet.protocol, "all"},
-        "--dport": lambda: _is_in_range(packet.port, value),
-        "--dports": lambda: any(_is_in_range(packet.port, part) for part in value.split(",")),
-        "--ctstate": lambda: "NEW" in value.split(","),
-        "--state": lambda: "NEW" in value.split(","),
-        "--dst-type": lambda: value == "LOCAL",
+        "-i": lambda value: not is_output and is_named(packet.interface, value, "+"),
+        "-o": lambda value: is_output and is_named(packet.interface, value, "+"),
+        "-p": lambda value: value in {packet.protocol, "all"},
+        "--dport": lambda value: _is_in_range(packet.port, value),
+        "--dports": lambda value: any(_is_in_range(packet.port, part) for part in value.split(",")),
+        "--ctstate": lambda value: "NEW" in value.split(","),
+        "--state": lambda value: "NEW" in value.split(","),
+        "--dst-type": lambda value: value == "LOCAL",
     }
-    return matching[option]() if option in matching else None
+    # The values of an unknown option, if it has any, follow as further unknown words.
+    return matching[option](next(rest, "")) if option in matching else None
 
 
 def _is_in_range(port: int, text: str) -> bool:

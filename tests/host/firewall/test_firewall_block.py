@@ -2,6 +2,8 @@
 
 import pytest
 
+from host_program.firewall.trace.iptables_rules import matches
+from host_program.firewall.trace.packet import Packet
 from tests.host.conftest import COMMAND, FakeHost
 
 FILE = "etc/resolv.conf"
@@ -108,3 +110,9 @@ def test_a_firewall_that_came_before_our_line_is_found_by_an_apply(host: FakeHos
     apply(host)
     assert host.read(FILE) == TEXT
     assert (host.root / MARK).exists()
+
+
+@pytest.mark.parametrize("condition", ["-m recent --rsource", "-m socket --transparent", "-m mark --mark 1"])
+def test_an_unknown_condition_does_not_hide_the_target_of_a_rule(condition):
+    packet = Packet("input", "docker0", "172.17.0.2", "169.254.1.1", "udp", 53)
+    assert matches((*condition.split(), "-j", "DROP"), packet) == (None, "DROP", False)
