@@ -5,6 +5,7 @@ from typing import Any
 
 import pytest
 
+from consul_docker_host.backends import Backend
 from consul_docker_host.core.errors import BuildError, Mistakes
 from consul_docker_host.core.workspace import Workspace
 from tools.commands import test as commands
@@ -101,10 +102,7 @@ def test_every_judge_is_asked_about_both_backends_packages(done: list[Any], monk
         "consul_docker_host.commands.build.run_validators",
         lambda work, _, *, builders, is_strict: asked.append((work, list(builders), is_strict)),
     )
-    named = {name: type("Named", (), {"name": name, "build": None}) for name in ("nfpm", "fpm")}
-    monkeypatch.setattr(
-        "consul_docker_host.commands.build.choose_backend", lambda name: type("Choice", (), {"backend": named[name]})
-    )
+    monkeypatch.setattr("consul_docker_host.commands.build.choose_backend", lambda name: Backend(name=name, reason=""))
     commands.verify(strict=True)
     assert asked == [["consul", "fpm", *asked[0][2:]], (Workspace(), ["nfpm", "fpm"], True)]
     assert set(suites.needs_of("verify")) <= set(asked[0])
