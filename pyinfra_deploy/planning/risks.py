@@ -101,14 +101,28 @@ def _wrong_data(fleet: Fleet, datacenter: str, name: str) -> list[Risk]:
     If several hosts each have their own data by intent, a further one or a replacement is no risk.
     """
     holding = recalled(fleet).get((datacenter, name)) or Holding(datacenter=datacenter, application=name)
-    if _has_data_per_host(fleet, datacenter, name) or is_spread(fleet, holding):
+    if _has_data_per_host(fleet, datacenter, name):
         return []
+    if is_spread(fleet, holding):
+        return list(_second_copies(fleet, datacenter, name))
     where = listed([_holder(fleet, holding, host) for host in holding.holders])
     risks = [*_start_without(fleet, name, without_data(fleet, holding), where)] or [
         *_by_catalog(fleet, datacenter, name)
     ]
     other = _by_hosts(fleet, datacenter, name, {host for each in risks for host in each.hosts})
     return [*risks, other] if other else risks
+
+
+def _second_copies(fleet: Fleet, datacenter: str, name: str) -> Iterator[Risk]:
+    """Yield the risk that a rollback starts a removed application beside a copy that has already run again.
+
+    The inventory no longer says that the application is to have several hosts.
+    """
+    hosts = fleet.datacenters[datacenter]
+    if fleet.is_rollback and not any(name in (fleet.targets[host].applications or ()) for host in hosts):
+        running = [host for host in hosts if name in fleet.running(host) and data_on(fleet, host, name)]
+        new = [host for host in hosts if name in fleet.starting(host)] if running else []
+        yield from _start_without(fleet, name, new, places(fleet, running, name))
 
 
 def _has_data_per_host(fleet: Fleet, datacenter: str, name: str) -> bool:

@@ -344,3 +344,16 @@ def test_a_deploy_offers_to_go_on_without_a_server_whose_repair_has_failed(tmp_p
     assert [command.limit for command in offered] == ["", "s1,s3,a,b"]
     assert fleet.run(offered[-1]).code == 0
     assert fleet.hosts["b"].version == "1.1.0"
+
+
+def test_a_rollback_does_not_start_a_second_copy_of_a_removed_database_unasked(tmp_path):
+    fleet = JudgedFleet(tmp_path)
+    fleet.deploy()
+    fleet.add_host("c", "db")
+    assert fleet.deploy(allow=("db",)).code == 0
+    fleet.remove_application("db")
+    assert fleet.deploy(allow=("db",)).code == 0
+    assert fleet.rollback(limit="c").code == 0
+    assert [each["code"] for each in fleet.rollback().report["plan"]["risks"]] == ["outdated-data"]
+    assert fleet.rollback(allow=("db:outdated-data",)).code == 0
+    assert "db" in fleet.hosts["s1"].containers
