@@ -97,7 +97,8 @@ def at_once[T](work: Callable[[Host], T], hosts: Iterable[Host]) -> list[T]:
 
 def compare(what: str, former: float, today: float) -> None:
     """Print today's figure as a part of the release's. The docs have only today's."""
-    say(f"{what}: {today:.3g} / {former:.3g} with {LAST_VERSION} = {today / former:.2f}")
+    ratio = f" = {today / former:.2f}" if former else ""
+    say(f"{what}: {today:.3g} / {former:.3g} with {LAST_VERSION}{ratio}")
 
 
 def wait_until_idle(host: Host) -> None:
