@@ -24,7 +24,15 @@ WORKING = [name for name, setup in SETUPS.items() if not setup.reason]
 REFUSED = [name for name, setup in SETUPS.items() if setup.reason]
 SECRET = "back\\\\slash 'single' \"double\" $HOME `id` %s é\nsecond line\n"  # noqa: S105 - no secret
 # The first question of a deploy never ends on this host.
-HANGING = "printf '#!/bin/sh\\ntouch /run/asked\\nsleep 600\\n' >/usr/local/bin/dpkg-query; chmod +x /usr/local/bin/*"
+# Only the comparison asks for the package's content.
+HANGING = """cat >/usr/local/bin/dpkg-query <<'END'
+#!/bin/sh
+[ "$1" = --control-show ] || exec /usr/bin/dpkg-query "$@"
+touch /run/asked
+sleep 600
+END
+chmod +x /usr/local/bin/dpkg-query
+"""
 
 
 class Deployed(NamedTuple):
