@@ -155,6 +155,9 @@ def test_the_examples_of_a_new_project_pass_with_the_drills(project, distributio
     start_project(Workspace(), pipeline="none")
     written, readme = ((project / name).read_text() for name in ("cdh.toml", "files/README.md"))
     settings = re.sub(r"(?m)^# (?=\w+ = |\[)", "", written).replace('"2.1"', f'"{VERSION}"')
+    if not releases.has(VERSION, releases.SERVICES_TOKEN):
+        # Without that key, Consul registers the example's service only if containers may do so too.
+        settings = settings.replace("[consul]\n", '[consul]\naccess = "open"\n')
     (replaced,) = re.findall(r"`(replace = .*?)`", readme)
     (project / "cdh.toml").write_text(settings.replace("[overlay]\n", f"[overlay]\n{replaced}\n"))
     for path in (re.findall(r"`(etc/\S+?)`", readme)[0], "etc/motd"):
