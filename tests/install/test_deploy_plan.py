@@ -27,6 +27,8 @@ pytestmark = [
 ]
 __all__ = ["site"]  # pytest finds the fixture here
 
+# The exit code is 1 also for a warning.
+IS_OK = f"""{NAME} check --json | grep -q '"ok": *true'"""
 SERVER, WEB, DATABASE = "10.0.0.1", "10.0.0.2", "10.0.0.3"
 ROLLBACK = "cdh deploy.rollback --inventory fleet.py"
 SWAP = f"sed -i 's/{WEB}/OTHER/; s/{DATABASE}/{WEB}/; s/OTHER/{DATABASE}/' fleet.py"
@@ -218,7 +220,7 @@ def test_without_a_leader_the_deploy_refuses_or_finishes(site):
     site.server.run("systemctl stop ssh.service ssh.socket; systemctl kill --signal=KILL consul; systemctl stop consul")
     try:
         for host in site.clients:
-            host.wait_until(f"! {NAME} check", 60)
+            host.wait_until(f"! {IS_OK}", 60)
         for options in ("", " --limit clients"):
             assert "--allow no-leader" in site.shell(f"{DEPLOY}{options}", code=1).stdout
         assert state_of(site) == before
@@ -227,7 +229,7 @@ def test_without_a_leader_the_deploy_refuses_or_finishes(site):
     finally:
         site.server.run("systemctl start ssh consul")
     for host in site.clients:
-        host.wait_until(f"{NAME} check", 180)
+        host.wait_until(IS_OK, 180)
     site.shell(DEPLOY)
 
 
