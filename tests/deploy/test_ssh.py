@@ -23,8 +23,7 @@ pytestmark = pytest.mark.long
 WORKING = [name for name, setup in SETUPS.items() if not setup.reason]
 REFUSED = [name for name, setup in SETUPS.items() if setup.reason]
 SECRET = "back\\\\slash 'single' \"double\" $HOME `id` %s é\nsecond line\n"  # noqa: S105 - no secret
-# The first question of a deploy never ends on this host.
-# Only the comparison asks for the package's content.
+# The comparison never ends on this host; no earlier question of a dry run asks for the package's content.
 HANGING = """cat >/usr/local/bin/dpkg-query <<'END'
 #!/bin/sh
 [ "$1" = --control-show ] || exec /usr/bin/dpkg-query "$@"
