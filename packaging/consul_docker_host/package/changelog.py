@@ -34,7 +34,10 @@ class Release:
 
 
 def read_changelog(path: Path) -> tuple[Release, ...]:
-    """Return the releases of CHANGELOG.md, newest first, without what is unreleased."""
+    """Return the releases of CHANGELOG.md, newest first, without what is unreleased.
+
+    The notes of a release are its paragraphs and the entries of its lists.
+    """
     releases: list[tuple[str, date, list[str]]] = []
     notes: list[str] = []
     try:
@@ -50,10 +53,11 @@ def read_changelog(path: Path) -> tuple[Release, ...]:
         elif line.startswith("## ") and (releases or line.strip() != UNRELEASED):
             hint = f"write '## 1.0.0 - 2026-01-31', or above all versions '{UNRELEASED}'"
             raise BuildError(f"{path}:{number}: {line.strip()}: is not the heading of a version", hint=hint)
-        elif line.startswith("- ") and releases:
-            notes.append(line[2:].strip())
-        elif line.startswith("  ") and notes:
-            notes[-1] = f"{notes[-1]} {line.strip()}"
+        elif releases and line.strip() and not line.startswith("#"):
+            if notes and lines[number - 2].strip() and not line.startswith("- "):
+                notes[-1] = f"{notes[-1]} {line.strip()}"
+            else:
+                notes.append(line.removeprefix("- ").strip())
     if not releases:
         raise BuildError(f"{path}: no heading such as '## 1.0.0 - 2026-01-31'")
     return tuple(Release(version=version, day=day, notes=tuple(notes)) for version, day, notes in releases)

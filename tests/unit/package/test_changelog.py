@@ -31,6 +31,11 @@ TEXT = """# Changes
 
 ## 1.0.0 - 2026-01-31
 
+A paragraph that
+sums the release up.
+
+### Upgrade steps
+
 - First.
 """
 
@@ -49,6 +54,7 @@ def test_releases_are_read_with_their_days_and_notes(releases: tuple[Release, ..
     assert [release.version for release in releases] == ["1.1.0", "1.0.0"]
     assert releases[0].day == date(2026, 3, 1)
     assert releases[0].notes == ("A note that goes on in the next line.", "100 % of %{macros} stay.")
+    assert releases[1].notes == ("A paragraph that sums the release up.", "First.")
     assert releases[0].epoch == 1_772_323_200
 
 
