@@ -11,8 +11,8 @@ SETTINGS = Path(__file__).parents[1] / "packaging" / "settings.toml"
 project = "consul-docker-host"
 version = release = str(tomllib.loads(SETTINGS.read_text())["package"]["version"])
 extensions = ["myst_parser"]
-# index.md includes README.md, which GitHub shows as the directory's own page.
-exclude_patterns = ["README.md", "pictures/*.j2"]
+# index.md includes README.md, which GitHub shows as the directory's own page. dev/ is for contributors.
+exclude_patterns = ["README.md", "dev", "pictures/*.j2"]
 # Links to headings are written as GitHub makes them.
 myst_heading_anchors = 3
 highlight_language = "sh"

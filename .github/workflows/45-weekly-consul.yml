@@ -1,4 +1,4 @@
-# A release of Consul, by default the newest: the drills of `cdh test`, and the tests of docs/concepts/consul-internals.md.
+# A release of Consul, by default the newest: the drills of `cdh test`, and the tests of docs/dev/consul-internals.md.
 name: consul
 
 on:

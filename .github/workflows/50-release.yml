@@ -1,7 +1,7 @@
 # A tag, which `./inv release` pushes: the packages and the builder's wheel and sdist are built on two runners, compared
 # byte for byte, attested, and published with the notes of CHANGELOG.md. The packages are also signed into the repository
 # on GitHub Pages, and installed from there. Nothing is published until the tests have passed with every Consul, also the
-# newest, on every distribution, and in their long form. CONTRIBUTING.md has what it needs.
+# newest, on every distribution, and in their long form. docs/dev/releasing.md has what it needs.
 name: release
 
 on:
@@ -144,7 +144,7 @@ jobs:
     permissions:
       id-token: write
       pages: write
-    # This environment needs a rule that admits the tags v*: see Releases in CONTRIBUTING.md.
+    # This environment needs a rule that admits the tags v*: see docs/dev/releasing.md.
     environment:
       name: github-pages
       url: ${{ steps.deploy.outputs.page_url }}

@@ -57,7 +57,7 @@ def as_text(lines: tuple[Line, ...]) -> list[str]:
 
 
 def as_json(lines: tuple[Line, ...]) -> dict[str, object]:
-    """Return the report as tests/host/check.schema.json describes it."""
+    """Return the report as docs/schemas/check.schema.json describes it."""
     state = worst(lines)
     links = [{"name": item, **finding._asdict()} for item, finding in lines]
     return {"version": 1, "ok": state in {OK, WARN}, "state": state, "links": links}

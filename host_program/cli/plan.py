@@ -88,7 +88,7 @@ def _of_existing(plan: Adoption) -> list[str]:
 
 
 def as_json(survey: Survey, plan: Adoption, changes: Sequence[Change] | None) -> dict[str, object]:
-    """Return the plan as tests/host/plan.schema.json describes it."""
+    """Return the plan as docs/schemas/plan.schema.json describes it."""
     theirs, agent = survey.effective.theirs, survey.agent
     command = theirs.command
     shown = {

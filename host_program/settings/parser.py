@@ -1,6 +1,7 @@
 """Split the settings file into lines, and a line into name, value and comment. Nothing is expanded or executed.
 
-docs/reference/limits.md describes the syntax; values.py has the rules for the values.
+It accepts `export`, either letter case, quotes and comments, and the last valid line of a key counts. values.py has
+the rules for the values.
 """
 
 from __future__ import annotations

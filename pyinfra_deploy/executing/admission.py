@@ -21,7 +21,7 @@ from pyinfra_deploy.ssh.advice import as_root_on, as_user_on
 from pyinfra_deploy.ssh.session import ask, names_of
 from pyinfra_deploy.steps.old_package import TOO_OLD, Upgrade, needed_upgrade
 
-_MANUAL = "to move a host or rename a fleet on purpose, follow \"The fleet's name\" in the manual's page on fleets"
+_MANUAL = "to move a host or rename a fleet on purpose, follow \"The fleet's name\" in the manual's page on the deploy"
 
 
 class Admission:

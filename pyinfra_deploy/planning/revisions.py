@@ -1,6 +1,6 @@
 """Find a package's last revision, and derive the next one from it. No host is asked here.
 
-docs/concepts/deploy-record.md defines the terms, and draws the steps that these functions take.
+docs/dev/deploy.md defines the terms, and draws the steps that these functions take.
 """
 
 from collections.abc import Collection, Mapping, Sequence

@@ -18,7 +18,7 @@ from pyinfra_deploy.record.revision import Holding
 # So many hosts are named in one message.
 NAMED = 5
 _CORRECT = f"correct the addresses or {APPLICATIONS} in the inventory"
-_RESTORE = f"{_CORRECT}; if the data is gone, follow \"The database's host is lost\" in the manual's page on databases"
+_RESTORE = f"{_CORRECT}; if the data is gone, follow \"The database's host is lost\" in the manual's page on PostgreSQL"
 Key = TypeVar("Key")
 
 

@@ -36,7 +36,7 @@ class Step:
 
 @dataclass(frozen=True, kw_only=True)
 class Client:
-    """A row of the table in docs/reference/access.md. ``files`` may contain the variables of a Location."""
+    """A row of the table in docs/dev/testing.md. ``files`` may contain the variables of a Location."""
 
     name: str
     version: str

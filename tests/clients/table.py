@@ -1,4 +1,4 @@
-"""All clients, in the order in which they run and in which docs/reference/access.md lists them."""
+"""All clients, in the order in which they run and in which docs/dev/testing.md lists them."""
 
 from tests.clients.consul_cli import CLI
 from tests.clients.discovery import HAPROXY, PROMETHEUS, TRAEFIK

@@ -12,7 +12,7 @@ from tests.support.documented import block_with
 from tests.support.machines.lan import address_of, mac_of, running_lan
 from tests.support.user_data import settings
 
-PAGE = ROOT / "docs" / "install" / "images.md"
+PAGE = ROOT / "docs" / "examples" / "other-images.md"
 # Each machine must create these for itself.
 OWN_FILES = (
     *("etc/hostname", "etc/ssh/ssh_host_*", "etc/consul-docker-host/cluster", "opt/consul/*", "var/lib/cloud/*"),

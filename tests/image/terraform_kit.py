@@ -17,7 +17,7 @@ from tests.image.local_aws import call, install_client
 from tests.support.programs.conda import TERRAFORM
 
 FOLDER = ROOT / "packaging" / "images" / "terraform"
-PAGE = ROOT / "docs" / "install" / "autoscaling.md"
+PAGE = ROOT / "docs" / "examples" / "autoscaling.md"
 
 
 @pytest.fixture(scope="module")

@@ -14,7 +14,7 @@ from tests.unit.kit import fake_program
 
 __all__ = ["aws"]  # pytest finds fixtures here
 
-PAGE = ROOT / "docs" / "install" / "cloud.md"
+PAGE = ROOT / "docs" / "examples" / "ec2.md"
 # Other tests install the builder, and make and upload images.
 LEFT_OUT = ("uv ", "sudo ", "cdh image.ami")
 CDH = f'exec {sys.executable} -c "from consul_docker_host.commands.cdh import main; main()" "$@"'

@@ -50,7 +50,7 @@ def test_a_source_has_only_options_of_its_builder(builder):
 
 def test_the_guide_selects_a_source_by_its_name():
     """A pattern such as *.qemu.* matches only in a build that has a name."""
-    block = block_with(ROOT / "docs" / "install" / "images.md", "packer build")
+    block = block_with(ROOT / "docs" / "examples" / "other-images.md", "packer build")
     (name,) = re.findall(r"-only=(\S+)", block)
     assert f'"source.{name}",' in (FOLDER / "build.pkr.hcl").read_text()
 

@@ -7,7 +7,6 @@ import pytest
 from moto.autoscaling.responses import AutoScalingResponse
 from moto.core.responses import EmptyResult
 
-from consul_docker_host.core.workspace import ROOT
 from tests.image.ec2_network import running_cloud
 from tests.image.kit import SHOP_TEXT, shop_image
 from tests.image.local_aws import REGION, call, running_moto
@@ -18,7 +17,6 @@ __all__ = ["plugins"]  # pytest finds fixtures here
 
 pytestmark = [pytest.mark.long, pytest.mark.timeout(7200), pytest.mark.sequence, pytest.mark.needs("micromamba")]
 
-RUNBOOK = ROOT / "docs" / "operate" / "runbook.md"
 BUCKET = "backups"
 FETCH = "import urllib.request as r; print(r.urlopen('http://shop.service.consul/', timeout=30).read().decode())"
 SHOP_ANSWERS = f'python3 -c "{FETCH}" | grep -x "{SHOP_TEXT}"'
@@ -145,7 +143,7 @@ def test_a_host_that_launches_during_a_rotation_waits_for_the_new_token(cluster)
 def test_the_server_restores_the_newest_backup_of_the_bucket(cluster):
     server, colour = cluster.server, "consul-docker-host consul kv"
     server.run(f"{colour} put colour blue; systemctl start consul-docker-host-backup; {colour} put colour red")
-    server.run(block_with(RUNBOOK, "consul-ec2 fetch"))
+    server.run(block_with(PAGE, "consul-ec2 fetch"))
     assert server.run(f"{colour} get colour") == "blue"
     assert "is a server of the cluster" in server.run(block_with(PAGE, "consul-ec2 renew"))
 
@@ -156,6 +154,6 @@ def test_a_new_server_restores_the_cluster_after_the_loss_of_the_only_one(cluste
     server = cluster.launch_server()
     server.wait_until("journalctl --unit=consul-docker-host-join | grep 'trying again'", 1800)
     # `restore` first waits for the attempt to join that is under way: five minutes, with this guest's timeouts.
-    assert "This host is the only server" in server.run(block_with(RUNBOOK, "consul-ec2 fetch"), seconds=1200)
+    assert "This host is the only server" in server.run(block_with(PAGE, "consul-ec2 fetch"), seconds=1200)
     assert server.run("consul-docker-host consul kv get colour") == "blue"
     server.wait_until(SHOP_ANSWERS)

@@ -1,7 +1,7 @@
 """How long a new version of an application takes with `cdh deploy` and by hand; `./inv bench.update` runs this file.
 
 One server runs no application, and two clients run a small one. They have its images, or else pull each from a
-registry that takes some seconds. By hand, the steps of docs/operate/application.md update a second project with the
+registry that takes some seconds. By hand, the steps of docs/deploy/proxy.md update a second project with the
 same file, over ssh and on one client after the other.
 """
 

@@ -11,7 +11,7 @@ from consul_docker_host.core.workspace import ROOT
 from consul_docker_host.testbed.host import Host
 from tests.support.packages import NAME
 
-SCHEMA = json.loads((ROOT / "tests/host/check.schema.json").read_text())
+SCHEMA = json.loads((ROOT / "docs/schemas/check.schema.json").read_text())
 HEALED_SECONDS = 15.0
 # The whole walk, whatever hangs.
 BOUND_SECONDS = 20.0

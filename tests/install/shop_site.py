@@ -33,8 +33,8 @@ from tests.support.plans import NEXT_PLAN, assert_empty, deploys_in
 from tests.support.shop_example import copy_example
 
 GUIDE = ROOT / "docs/tutorial.md"
-SEQUELS = [ROOT / f"docs/operate/{name}.md" for name in ("database", "secrets", "monitoring")]
-PRODUCTION = ROOT / "docs/operate/production.md"
+SEQUELS = [ROOT / f"docs/{name}.md" for name in ("examples/database", "deploy/secrets", "operate/monitoring")]
+DATABASE = SEQUELS[0]
 CUSTOMER = ROOT / "tests/support/programs/customer.py"
 PROGRAMS = """
 ssh() { command ssh -F ssh_config "$@"; }
@@ -90,7 +90,7 @@ class Site:
     def shell(self, block, *, code=0, stdin="", source=ROOT, checkout=None, variables=None):
         """Run commands in the project or in another checkout; after a deploy, the next plan must be empty."""
         environment = self.environment(source) | (variables or {})
-        (function,) = re.findall(r"^db\(\) .*\n", SEQUELS[0].read_text(), re.MULTILINE)
+        (function,) = re.findall(r"^db\(\) .*\n", DATABASE.read_text(), re.MULTILINE)
         argv = ["bash", "-ec", PROGRAMS + replaced(function + block, self.addresses)]
         directory = checkout or self.project
         done = run(argv, cwd=directory, env=environment, stdin=stdin, timeout=scaled(900), check=False)

@@ -1,4 +1,4 @@
-"""Scenario: a reader copies the commands of README or of "Getting started" to two hosts, and sees what the page shows.
+"""Scenario: a reader copies the commands of "Getting started" to two hosts, and sees what the page shows.
 
 Commands and output are read from the page. The hosts are plain ones: Consul comes from an archive that has the name of
 HashiCorp's and a key of its own, and Docker from Debian's.
@@ -8,7 +8,6 @@ import re
 import time
 from collections.abc import Iterator
 from dataclasses import dataclass, field
-from pathlib import Path
 
 import pytest
 
@@ -29,21 +28,16 @@ from tests.support.tested import DIST
 pytestmark = [
     pytest.mark.family("deb"),
     pytest.mark.runs_on("debian-13"),
+    pytest.mark.long_also_on("debian-12"),
     pytest.mark.sequence,
     pytest.mark.timeout(900),
 ]
 
-# Both pages lead through the same commands; the second one explains them.
-PAGES = (
-    pytest.param(ROOT / "docs" / "getting-started.md", id="getting started"),
-    pytest.param(ROOT / "README.md", id="README", marks=pytest.mark.long_also_on("debian-12")),
-)
+PAGE = ROOT / "docs" / "getting-started.md"
 SHOWN = {"host-1": "10.0.0.1", "host-2": "10.0.0.2"}
-GUIDE = ROOT / "docs" / "operate" / "cluster.md"
+GUIDE = ROOT / "docs" / "operate" / "own-secrets.md"
 KEY = "/etc/consul-secrets/gossip.key"
 BOTH_ALIVE = f'[ "$(consul members -http-addr=http://{ADDRESS}:8500 | grep -c " alive ")" = 2 ]'
-NAME_SERVER = "10.0.0.53"
-SHOWN_CONSUL = "1.14.11"
 PROMISED_SECONDS = 600.0
 # How long Consul may need to start, to join and to elect a leader.
 ANSWER_SECONDS = 60.0
@@ -51,9 +45,8 @@ ANSWER_SECONDS = 60.0
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Reader:
-    """A page, its two hosts, and their addresses by those that the page has for them."""
+    """The two hosts, and their addresses by those that the page has for them."""
 
-    page: Path
     hosts: tuple[Host, Host]
     addresses: dict[str, str]
     clipboard: list[str] = field(default_factory=list)
@@ -89,7 +82,7 @@ class Reader:
         try:
             host.wait_until(is_as_shown, ANSWER_SECONDS)
         except AssertionError:
-            pytest.fail(f"{self.page.name}: {last}\nis to print\n{shown}\nand prints\n{printed[-1]}", pytrace=False)
+            pytest.fail(f"{PAGE.name}: {last}\nis to print\n{shown}\nand prints\n{printed[-1]}", pytrace=False)
 
 
 def run(host: Host, command: str, *, check: bool = True) -> str:
@@ -100,7 +93,7 @@ def run(host: Host, command: str, *, check: bool = True) -> str:
 
 @pytest.fixture(scope="session")
 def image(bases: Bases) -> str:
-    """Give the image of a host as the pages ask for it."""
+    """Give the image of a host as the page asks for it."""
     return bases.docker_host()
 
 
@@ -114,9 +107,8 @@ def archive(lab: Lab, image: str) -> Iterator[ConsulArchive]:
         yield running
 
 
-@pytest.fixture(scope="module", params=PAGES[:1])
+@pytest.fixture(scope="module")
 def reader(
-    request: pytest.FixtureRequest,
     lab: Lab,
     image: str,
     archive: ConsulArchive,
@@ -124,8 +116,7 @@ def reader(
     installer: Installer,
 ) -> Iterator[Reader]:
     """Give a reader with the package and install.sh in root's home directory on both hosts."""
-    page: Path = request.param
-    file = re.findall(r"dist/(\S+\.deb)", page.read_text())[0]
+    file = re.findall(r"dist/(\S+\.deb)", PAGE.read_text())[0]
     script = archive.trusted_by((DIST / "install.sh").read_text())
     with (
         lab.host(image, name="host-1", resolv_conf=upstream.resolv_conf) as first,
@@ -136,17 +127,13 @@ def reader(
             put_file(host.container, f"/root/{file}", installer.package)
             host.put("/root/install.sh", script)
             archive.introduce(host)
-        # The tests' name server knows one name, and refuses all others, the root among them.
-        refused = f"{upstream.address} answers, but with REFUSED for the root of all names"
-        servers = {f"outside names are answered by {NAME_SERVER}": refused, NAME_SERVER: upstream.address}
         addresses = {SHOWN[host.name]: host.address() for host in hosts}
-        yield Reader(page=page, hosts=hosts, addresses={**addresses, **servers, SHOWN_CONSUL: VERSION})
+        yield Reader(hosts=hosts, addresses={**addresses, "VERSION": VERSION})
 
 
-@pytest.mark.parametrize("reader", PAGES, indirect=True)
 def test_the_commands_lead_to_a_cluster_in_ten_minutes(reader: Reader) -> None:
     begin = time.monotonic()
-    for step in steps(reader.page):
+    for step in steps(PAGE):
         before = time.monotonic()
         reader.follow(step)
         print(f"{time.monotonic() - before:5.1f} s  {step}")

@@ -46,7 +46,7 @@ def configure(host: Host, text: str) -> None:
 def report(host: Host, command: str) -> dict[str, Any]:
     """Return what a command prints as JSON, which fits its schema."""
     found: dict[str, Any] = json.loads(host.run([NAME, command, "--json"], check=False).stdout)
-    jsonschema.validate(found, json.loads((ROOT / f"tests/host/{command}.schema.json").read_text()))
+    jsonschema.validate(found, json.loads((ROOT / f"docs/schemas/{command}.schema.json").read_text()))
     return found
 
 

@@ -52,7 +52,7 @@ VPN = (
     "resolvectl dns vpn0 10.66.0.1; resolvectl domain vpn0 '~corp.example'"
 )
 RESOLVED = "[Resolve]\nDNS={upstream}\nDNSSEC=yes\nDNSOverTLS=opportunistic\n"
-# The step that docs/reference/dns.md names for this release.
+# The step that docs/operate/dns.md names for this release.
 EXCEPT_CONSUL = (
     "systemctl --version | grep -q '^systemd 247' && echo consul >>/etc/dnssec-trust-anchors.d/site.negative"
 )

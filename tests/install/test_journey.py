@@ -155,9 +155,15 @@ def test_the_own_package_of_the_page_has_its_name_file_and_dependency(by_git):
 def test_plain_invoke_has_the_tasks_and_the_pages_own(by_git):
     (example,) = re.findall(r"^```python\n(.*?)^```", PAGE.read_text(), re.MULTILINE | re.DOTALL)
     (by_git.project / "tasks.py").write_text(example)
-    by_git.types(block_with(PAGE, "invoke sites"))
+    by_git.types("invoke sites")
     assert sorted(path.parent.name for path in by_git.project.glob("dist/*/*.deb")) == ["eu-1", "us-1"]
-    by_git.types("invoke test")
+
+
+def test_invoke_test_reports_to_a_pipeline(by_git):
+    *_, command = block_with(ROOT / "docs/build/pipeline.md", "invoke test").splitlines()
+    # --strict would refuse the Consul that the tests have.
+    by_git.types(command.replace(" --strict", ""))
+    assert [path.name for path in by_git.project.glob("reports/*.xml")] == ["TEST-debian-13.xml"]
 
 
 @pytest.mark.needs("gpg", "rsync")
@@ -180,5 +186,4 @@ def test_the_journey_has_every_block_of_the_page():
         ["uv", "tool"],
         ["cdh", "init"],
         ["cat", ">cdh.toml"],
-        ["uv", "tool"],
     ]

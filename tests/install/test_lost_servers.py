@@ -216,7 +216,8 @@ def test_a_server_of_install_sh_joins_by_hand_without_its_applications(team):
     heir, third = team.hosts["heir"], team.install("third", has_secret=True)
     heir.put("/root/.ssh/id_ed25519", (team.directory / "key").read_bytes(), mode=0o600)
     heir.put("/root/.ssh/config", "StrictHostKeyChecking accept-new\n")
-    follow(heir, "APPLICATIONS=none &&", {"10.0.0.5": third.address()})
+    for text in ("APPLICATIONS=none", "token --server"):
+        follow(heir, text, {"10.0.0.5": third.address()})
     heir.wait_until(lambda: voters(heir) == {"heir", "third"}, 60)
     team.wait_for_names(db=set(), shop={"heir"}, wiki={"client", "heir"})
     assert [service for service, names in team.answers().items() if "third" in names] == []

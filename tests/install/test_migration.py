@@ -18,7 +18,7 @@ from tests.support.packages import ADDRESS, DIG, Installer, wait_for_consul
 
 pytestmark = [pytest.mark.family("deb"), pytest.mark.runs_on("debian-13"), pytest.mark.sequence]
 
-STEPS = steps(ROOT / "docs" / "install" / "existing-hosts.md")
+STEPS = steps(ROOT / "docs" / "install" / "hosts.md")
 FILES = {
     "/etc/consul.d/interfaces.json": f'{{"client_addr": "{ADDRESS}", "bind_addr": "{{{{ GetPrivateIP }}}}"}}\n',
     "/etc/dnsmasq.d/consul.conf": f"server=/consul/{ADDRESS}#8600\nlisten-address=127.0.0.1,{ADDRESS}\nbind-dynamic\n",

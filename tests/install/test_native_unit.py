@@ -72,7 +72,7 @@ def registrator(server: Host) -> dict[str, str]:
 def test_the_shipped_policy_admits_the_registrar_under_acls(server: Host) -> None:
     server.run(f"sed -i /TOKEN_FILE/d /etc/default/{NAME}; echo ACL=deny >>/etc/default/{NAME}; {NAME} apply")
     server.wait_until("curl -s http://127.0.0.1:8500/v1/acl/policies | grep -q 'lacks permission'", 30)
-    commands = block_with(ROOT / "docs" / "operate" / "cluster.md", "acl bootstrap")
+    commands = block_with(ROOT / "docs" / "operate" / "own-secrets.md", "acl bootstrap")
     server.run(["bash", "-c", f'set -e; cd /root; {commands}\necho "X-Consul-Token: $CONSUL_HTTP_TOKEN" >all'])
     server.run(f"echo AGENT_TOKEN_FILE=/root/agent.token >>/etc/default/{NAME}; {NAME} apply")
     server.wait_until(lambda: "REGISTRATOR_TOKEN_FILE=" in registrator(server).get("remedy", ""), 20)

@@ -7,7 +7,7 @@ import time
 import pytest
 
 from consul_docker_host.core.run import run
-from tests.install.shop_site import DEPLOY, PRODUCTION, site, step_with
+from tests.install.shop_site import DATABASE, DEPLOY, site, step_with
 from tests.support.programs import promtool
 
 pytestmark = [pytest.mark.only_on("debian-13"), pytest.mark.sequence, pytest.mark.long, pytest.mark.timeout(1200)]
@@ -30,7 +30,7 @@ def _recipe(site):
     other = site.engine.address()
     site.database.run(f"ssh-keygen -q -N '' -f /root/.ssh/id_ed25519 && ssh-keyscan {other} >>/root/.ssh/known_hosts")
     site.engine.run(f"echo '{site.database.output('cat /root/.ssh/id_ed25519.pub')}' >>/root/.ssh/authorized_keys")
-    site.release_with(step_with("OnCalendar", PRODUCTION).block.replace("backup@backup.example.com", f"root@{other}"))
+    site.release_with(step_with("OnCalendar", DATABASE).block.replace("backup@backup.example.com", f"root@{other}"))
 
 
 def recorded_time(site):
@@ -38,7 +38,7 @@ def recorded_time(site):
 
 
 def test_the_first_run_restores_the_dump_and_fails_no_request(site):
-    step = step_with("systemctl start shop-dump", PRODUCTION)
+    step = step_with("systemctl start shop-dump", DATABASE)
     with site.requests("dump") as failed:
         site.as_shown(step, site.shell(step.block))
     assert failed == []
@@ -94,7 +94,7 @@ def test_a_failed_copy_records_no_success(site):
 
 @pytest.mark.parametrize(("is_exported", "hours", "alerts"), [(True, 25, 0), (True, 28, 1), (False, 1, 1)])
 def test_prometheus_alerts_once_a_night_has_no_success(site, tmp_path, is_exported, hours, alerts):
-    (rules,) = re.findall(r"```yaml\n(.*?)```", PRODUCTION.read_text(), re.DOTALL)
+    (rules,) = re.findall(r"```yaml\n(.*?)```", DATABASE.read_text(), re.DOTALL)
     (tmp_path / "rules.yml").write_text(rules)
     text = site.database.file(METRICS).text
     assert abs(recorded_time(site) - time.time()) < HOUR

@@ -4,9 +4,10 @@ import re
 
 import pytest
 
-from tests.install.shop_site import DEPLOY, PRODUCTION, site, step_with
+from tests.install.shop_site import DEPLOY, site, step_with
 from tests.support.containers import application
 from tests.support.containers.acme import running_authority
+from tests.support.containers.application import GUIDE
 
 pytestmark = [
     pytest.mark.only_on("debian-13"),
@@ -18,7 +19,8 @@ pytestmark = [
 __all__ = ["site"]  # pytest finds the fixture here
 
 DOMAIN = "shop.example.com"
-VISIT = step_with("curl -sS https://", PRODUCTION)
+RELEASE = f"cdh build\n{DEPLOY}\n"
+VISIT = step_with("curl -sS https://", GUIDE)
 
 
 @pytest.fixture(scope="module")
@@ -38,6 +40,13 @@ def visit(site, proxy, command=VISIT.block, options=""):
     return site.engine.run(command.replace("curl", own), check=False)
 
 
+def edit_inventory(site, former, new):
+    """Make an edit that the guide describes in words."""
+    inventory = site.project / "fleet.py"
+    assert inventory.read_text().count(former) == 1
+    inventory.write_text(inventory.read_text().replace(former, new))
+
+
 def wait_for_certificate(site, proxy):
     """Wait until a visitor reads the first order, and return the certificate's serial number."""
     try:
@@ -48,10 +57,12 @@ def wait_for_certificate(site, proxy):
 
 
 def test_a_visitor_gets_the_shop_with_a_certificate_of_the_authority(site, authority):
-    block = step_with("mkdir proxy", PRODUCTION).block
+    block = step_with("mkdir proxy", GUIDE).block
     site.shell(re.sub(r"(?<=caServer: ).*", authority.directory, block))
     with site.requests("proxy") as failed:
-        site.release_with(step_with("compose.override.yaml", PRODUCTION).block)
+        edit_inventory(site, '"ssh_user"', '"cdh_tag_labels": ["traefik."], "ssh_user"')
+        edit_inventory(site, '"cdh_applications": []', '"cdh_applications": ["proxy"]')
+        site.release_with(step_with("compose.override.yaml", GUIDE).block + RELEASE)
     assert failed == []
     assert wait_for_certificate(site, site.server)
 
@@ -64,13 +75,15 @@ def test_plain_http_is_redirected_and_another_name_gets_no_certificate(site):
 
 def test_a_second_proxy_gets_its_own_certificate_by_dns_and_the_first_keeps_its_own(site, authority):
     first = wait_for_certificate(site, site.server)
-    (variables,) = re.findall(r"```text\n(RFC2136.*?)```", PRODUCTION.read_text(), re.DOTALL)
+    (variables,) = re.findall(r"```text\n(RFC2136.*?)```", GUIDE.read_text(), re.DOTALL)
     variables = variables.replace("ns.example.com", authority.address).replace("=SECRET", f"={authority.update_secret}")
     (site.project / "secrets/proxy.env").touch(mode=0o600)
     (site.project / "secrets/proxy.env").write_text(variables)
     # Only BIND knows the domain.
     local = f'rfc2136, resolvers: ["{authority.address}:53"], propagation: {{disableChecks: true}}}}'
-    site.release_with(step_with("dnsChallenge", PRODUCTION).block.replace("rfc2136}", local))
+    edit_inventory(site, '{"db": ', '{"proxy": "secrets/proxy.env", "db": ')
+    edit_inventory(site, '["shop"]', '["proxy", "shop"]')
+    site.release_with(step_with("dnsChallenge", GUIDE).block.replace("rfc2136}", local) + RELEASE)
     assert wait_for_certificate(site, site.web) != first
     assert wait_for_certificate(site, site.server) == first
     assert not [text for text in site.printed if authority.update_secret in text]

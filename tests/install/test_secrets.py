@@ -41,7 +41,7 @@ from tests.support.packages import ADDRESS, DIG, NAME
 pytestmark = [pytest.mark.long, pytest.mark.runs_on("debian-13"), pytest.mark.sequence]
 
 HAS_DNS_TOKEN = releases.has(VERSION, releases.DNS_TOKEN)
-GUIDE = ROOT / "docs" / "operate" / "cluster.md"
+GUIDE = ROOT / "docs" / "operate" / "own-secrets.md"
 SERVICE = '{"service": {"name": "from-file", "port": 7}}'
 # Reads the arguments of every process, for as long as the scenario lasts. Consul's own commands run for longer than the
 # pause. A single process does it: a shell that starts one for each look takes a fifth of a processor from all others.

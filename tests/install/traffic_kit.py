@@ -1,7 +1,7 @@
 """An application on five hosts, and a consumer that counts its failed requests.
 
 A Compose project runs on a client and on one of three servers. Another client sends requests by name, through Traefik
-and through HAProxy, with the files of docs/operate/application.md.
+and through HAProxy, with the files of docs/deploy/proxy.md.
 """
 
 import time
@@ -75,7 +75,7 @@ class Site:
         self.consumer.put(
             "/root/traefik.yml", written_file(application.GUIDE, "traefik.yml") + "global: {checkNewVersion: false}\n"
         )
-        self.consumer.put("/etc/haproxy/haproxy.cfg", written_file(application.GUIDE, "haproxy.cfg"))
+        self.consumer.put("/etc/haproxy/haproxy.cfg", written_file(application.GUIDE, "/etc/haproxy/haproxy.cfg"))
         self.consumer.run("chmod +x /root/traefik && systemd-run /root/traefik --configFile=/root/traefik.yml")
         self.consumer.run("systemctl restart haproxy")
         self.settle()

@@ -21,14 +21,13 @@ import jsonschema
 import pytest
 
 from consul_docker_host.core.run import run
-from consul_docker_host.core.workspace import ROOT, Workspace, file_digest
+from consul_docker_host.core.workspace import Workspace, file_digest
 from consul_docker_host.snippets.cloudinit import APPEND
 from tests.package.conftest import artefact
 from tests.support.programs.cloud_init import CloudInit, read_yaml, unpacked
 from tests.support.user_data import SETTINGS, archive, dump, plain_archive
 from tests.unit.kit import copy_checkout, fake_program, inv
 
-GUIDE = (ROOT / "docs/install/cloud.md").read_text()
 NAMES = ("inline.yaml", "package.yaml", "repository.yaml")
 LISTS = ("packages", "write_files", "runcmd")
 OWN_SETTINGS = "# mine\nROLE=server\n"
@@ -263,7 +262,6 @@ def test_without_the_right_merge_how_a_later_part_loses_lists_so_the_guide_asks_
     user = part(({"merge_how": recipe} if recipe else {}) | USER)
     assert lists(cloud_init.merge(tmp_path / "last", archive(text, user))) != both(loaded(text), USER)
     assert lists(cloud_init.merge(tmp_path / "first", archive(user, text))) == both(USER, loaded(text))
-    assert "needs the snippet's `merge_how`" in GUIDE
 
 
 def test_base64_that_a_cloud_does_not_decode_is_no_user_data_so_the_guide_warns(
@@ -274,7 +272,6 @@ def test_base64_that_a_cloud_does_not_decode_is_no_user_data_so_the_guide_warns(
     data = base64.b64encode(gzip.compress(text.encode()))
     assert lists(cloud_init.merge(tmp_path / "as it is", data)) == {key: [] for key in LISTS}
     assert lists(cloud_init.merge(tmp_path / "decoded", base64.b64decode(data))) == lists(loaded(text))
-    assert "base64 only if the cloud's API requires it" in GUIDE
 
 
 def test_line_ends_of_windows_change_nothing(
@@ -325,7 +322,6 @@ def test_vendor_data_yields_list_by_list_so_the_guide_warns(
     user = {"merge_how": APPEND, "runcmd": ["echo mine"]}
     merged = cloud_init.merge(tmp_path, part(user).encode(), vendor=text.encode())
     assert lists(merged) == lists(loaded(text)) | {"runcmd": ["echo mine"]}
-    assert "As vendor data" in GUIDE
 
 
 def test_every_file_of_a_snippet_belongs_to_root_with_a_mode_in_quotes(

@@ -13,7 +13,9 @@ LAPTOP = (1300, 800)
 # The site has the directory's own page as its start page.
 START = ROOT / "docs" / "README.md"
 PAGES = sorted(
-    str(path.relative_to(START.parent).with_suffix("")) for path in START.parent.rglob("*.md") if path != START
+    str(path.relative_to(START.parent).with_suffix(""))
+    for path in START.parent.rglob("*.md")
+    if path != START and path.parent.name != "dev"
 )
 # The search fetches its index after the page has loaded.
 FOUND = """
@@ -61,7 +63,7 @@ def test_a_phone_shows_every_column_in_a_width_for_words(window: Browser, site: 
     assert window.run(NARROW) == []
 
 
-@pytest.mark.parametrize("page", ["reference/settings", "reference/host-keys"])
+@pytest.mark.parametrize("page", ["reference/settings", "reference/commands"])
 def test_a_long_value_pushes_no_column_out_of_view(window: Browser, site: str, page: str) -> None:
     window.resize(*LAPTOP)
     window.open(f"{site}/{page}.html")

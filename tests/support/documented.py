@@ -57,7 +57,7 @@ def block_with(page: Path, text: str) -> str:
 def written_file(page: Path, name: str) -> str:
     """Return what a block of a page writes into a file of this name."""
     text = page.read_text()
-    (content,) = re.findall(rf"cat >\S*{re.escape(name)} <<'END'\n(.*?)^END$", text, re.MULTILINE | re.DOTALL)
+    (content,) = re.findall(rf"cat >{re.escape(name)} <<'END'\n(.*?)^END$", text, re.MULTILINE | re.DOTALL)
     return content
 
 

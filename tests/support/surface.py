@@ -70,7 +70,7 @@ def literal_keys(module: str, *names: str) -> Iterator[str]:
 def json_fields() -> Section:
     """Return the fields of each JSON report; tests/host validates the real output against the schemas."""
     fields = {report: list(set(literal_keys(*writers)) - NOT_FIELDS) for report, writers in REPORTS.items()}
-    for path in ROOT.glob("tests/host/*.schema.json"):
+    for path in ROOT.glob("docs/schemas/*.schema.json"):
         schema = json.loads(path.read_bytes())
         fields[path.name.removesuffix(".schema.json")] = list(schema_fields(schema, schema))
     hosts = [outcome.Outcome(host="a", state=state) for state in outcome.State]

@@ -69,9 +69,8 @@ def copy_checkout(target: Path, *, reverse: bool = False) -> Workspace:
 def built_site(root: Path) -> Path:
     """Build the documentation's site of this checkout in a copy at ``root`` and return the site's folder."""
     shutil.copytree(ROOT / "docs", root / "docs")
-    for name in ("packaging/settings.toml", *(str(path.relative_to(ROOT)) for path in ROOT.glob("tests/host/*.json"))):
-        (root / name).parent.mkdir(parents=True, exist_ok=True)
-        shutil.copy(ROOT / name, root / name)
+    (root / "packaging").mkdir()
+    shutil.copy(ROOT / "packaging/settings.toml", root / "packaging")
     return build_site(Workspace(root=root)).parent
 
 

@@ -1,4 +1,4 @@
-"""The tables of docs/reference/access.md are the expectations that tests/clients asserts."""
+"""The tables of docs/dev/testing.md are the expectations that tests/clients asserts."""
 
 import pytest
 
@@ -10,7 +10,7 @@ from tests.clients.table import CLIENTS, DEFAULT, FULL, INIT, PLAIN, expected
 
 
 def rows_below(head):
-    page = (ROOT / "docs/reference/access.md").read_text()
+    page = (ROOT / "docs/dev/testing.md").read_text()
     (table,) = [block for block in page.split("\n\n") if block.startswith(head)]
     return [[cell.strip() for cell in line.strip("|").split("|")] for line in table.splitlines()[2:]]
 

@@ -14,7 +14,7 @@ from host_program.cli.commands import COMMANDS
 from tests.unit.kit import walk
 from tools.release.status import KEY_FILE
 
-DOCUMENTS = ("CONTRIBUTING.md", "SECURITY.md", "CODE_OF_CONDUCT.md", ".github/pull_request_template.md")
+DOCUMENTS = ("CONTRIBUTING.md", "docs/dev/adding.md", "docs/dev/releasing.md")
 FORMS = sorted((ROOT / ".github/ISSUE_TEMPLATE").glob("[0-9]*.yml"))
 HOST = "files/usr/lib/consul-docker-host"
 # A name is meant from the checkout, or from a directory that the same paragraph names.
@@ -45,10 +45,10 @@ def yaml_of(name: str) -> dict[str, Any]:
 @pytest.mark.parametrize("name", DOCUMENTS)
 def test_every_file_that_is_named_exists(name: str) -> None:
     text = text_of(name)
-    named = {*re.findall(r"`([\w.-]*(?:/[\w.-]+)*(?:/|\.[a-z0-9]+))`", text), *re.findall(r"\]\(([^):]+)\)", text)}
+    named = set(re.findall(r"`([\w.-]*(?:/[\w.-]+)*(?:/|\.[a-z0-9]+))`", text))
     missing = {path for path in named if not any((ROOT / place / path).exists() for place in PLACES)}
     assert {path for path in missing if not MADE.match(path)} <= {KEY_FILE, ".venv", "cdh.toml", "install.sh"}
-    assert named or name.startswith(".github")
+    assert named
 
 
 def test_the_table_of_the_builder_has_its_layers_from_the_lowest_up() -> None:
@@ -60,7 +60,7 @@ def test_the_table_of_the_builder_has_its_layers_from_the_lowest_up() -> None:
 
 def test_the_page_of_the_host_program_names_its_files_and_layers() -> None:
     program = ROOT / "host_program"
-    page = text_of("docs/concepts/host-program.md")
+    page = text_of("docs/dev/host-program.md")
     named = set(re.findall(r"`(\w[\w./-]*(?:/|\.py|\.sh))`", page))
     directories = (ROOT, ROOT / HOST, program, ROOT / "tests/host")
     assert {path for path in named if not any((each / path).exists() for each in directories)} == set()
@@ -72,7 +72,7 @@ def test_the_page_of_the_host_program_names_its_files_and_layers() -> None:
 def test_every_task_that_contributors_read_of_exists() -> None:
     known = set(chain.from_iterable((context.name, *context.aliases) for context in tasks.ns.to_contexts()))
     named = {task for name in DOCUMENTS for task in re.findall(r"\./inv ([a-z][a-z.-]*[a-z])", text_of(name))}
-    assert len(named) > 10
+    assert len(named) > 5
     assert {task for task in named if task not in known and f"{task}.all" not in known} == set()
 
 

@@ -50,7 +50,6 @@ PRODUCTS = re.compile(
     r"files/(etc/acme.*|etc/systemd/system|usr/bin/shop-dump|README.md)|tests/golden/.*"
     r"|packaging/images/(mkosi|bootc)/packages.*"
 )
-DEPRECATED = {"consul.write_access"}
 
 
 def name_of(path: Path) -> str:
@@ -86,17 +85,26 @@ def test_the_readme_begins_with_the_two_commands() -> None:
     assert "./inv test " in begin
 
 
-@pytest.mark.parametrize("name", ["README.md", "docs/getting-started.md"])
-def test_the_install_scenarios_run_every_block_of_commands(name: str) -> None:
-    blocks, run = shell_blocks(ROOT / name), {step.block for step in steps(ROOT / name)}
+def test_the_readme_has_only_commands_that_a_scenario_or_a_tested_guide_has() -> None:
+    readme, guides = ROOT / "README.md", [ROOT / "docs/build/package.md", ROOT / "docs/examples/autoscaling.md"]
+    tested = [*(step.block for step in steps(readme)), *(block for guide in guides for block in shell_blocks(guide))]
+    shown = "".join(shell_blocks(readme)).splitlines()
+    assert {"apt install consul-docker-host", "cdh image.ami", "invoke test"} <= set(shown)
+    assert set(shown) <= set("".join(tested).splitlines())
+
+
+def test_the_install_scenario_runs_every_block_of_getting_started() -> None:
+    page = ROOT / "docs/getting-started.md"
+    blocks, run = shell_blocks(page), {step.block for step in steps(page)}
     assert len(run) > 4
     # The package is built on another machine, and copied to both.
     assert [block for block in blocks if block not in run and not block.startswith("./inv build\nscp ")] == []
 
 
 def test_the_tutorial_and_its_sequels_have_no_block_for_the_reader_alone_but_the_installation() -> None:
-    guides = [ROOT / "docs" / name for name in ("tutorial.md", "operate/database.md", "operate/secrets.md")]
-    guides.append(ROOT / "docs/operate/production.md")
+    guides = [
+        ROOT / "docs" / name for name in ("tutorial.md", "examples/database.md", "deploy/secrets.md", "deploy/proxy.md")
+    ]
     run = {step.block for guide in guides for step in steps(guide)}
     unrun = [block for guide in guides for block in shell_blocks(guide) if block not in run]
     assert ["uv tool install" in block for block in unrun] == [True]
@@ -151,7 +159,7 @@ def test_every_setting_exists(path: Path) -> None:
     # This form names an application, which no list of settings has.
     names.add("applications.shop.variables")
     for line in code_of(path.read_text()):
-        assert not [word for word in dotted.findall(line) if word not in names | DEPRECATED], line
+        assert not [word for word in dotted.findall(line) if word not in names], line
 
 
 @pages
@@ -192,7 +200,7 @@ def anchors(path: Path) -> set[str]:
     return {re.sub(r"[^\w\- ]", "", head).replace(" ", "-") for head in heads}
 
 
-@pages
+@pytest.mark.parametrize("path", sorted({*PAGES, *ROOT.glob("*.md")}), ids=name_of)
 def test_every_link_leads_somewhere(path: Path) -> None:
     text = BLOCK.sub("", path.read_text())
     for match in LINK.finditer(text):

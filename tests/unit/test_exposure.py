@@ -62,11 +62,3 @@ def test_a_figure_above_two_has_its_reason(tmp_path: Path) -> None:
     table.write_text('[[unit]]\nname = "a.service"\nat_most = 2.1\n')
     with pytest.raises(BuildError, match=r"a\.service: 2\.1 without a reason"):
         read_limits(table)
-
-
-def test_the_documentation_has_the_figures() -> None:
-    text = " ".join((ROOT / "docs" / "reference" / "access.md").read_text().split())
-    ours = [limit.at_most for name, limit in LIMITS.items() if name not in {"consul.service", "dnsmasq.service"}]
-    assert f"gives {LIMITS['consul.service'].at_most} for Consul" in text
-    assert f"{LIMITS['dnsmasq.service'].at_most} for dnsmasq" in text
-    assert f"{min(ours)} to {max(ours)} for the package's own units" in text

@@ -5,12 +5,9 @@ import re
 import pytest
 
 from consul_docker_host.core.workspace import ROOT
-from host_program.consul import access, admin_agent
+from host_program.consul import access
 from host_program.containers.registrar import contract, template
 from host_program.firewall import rules
-from host_program.system import files
-
-FOLDER = ROOT / "docs" / "reference"
 
 
 def in_rules(pattern: str) -> int:
@@ -30,19 +27,16 @@ LIMITS = {
     "service name": f"{contract.NAME_LIMIT} characters",
     "metadata": f"{contract.META_LIMIT} keys, {contract.META_VALUE_LIMIT} bytes a value",
     "tags with templates": f"{template.LENGTH_LIMIT:,} characters",
-    "[blocked": f"{admin_agent.MOST}",
-    "wait for": f"{files.LOCK_SECONDS} s",
-    "any other file": f"{files.LIMIT // 1024**2} MB at most",
 }
 
 
 @pytest.mark.parametrize("row", LIMITS)
 def test_a_limit_is_that_of_the_code(row: str) -> None:
-    lines = (FOLDER / "limits.md").read_text().splitlines()
+    lines = (ROOT / "docs/reference/limits.md").read_text().splitlines()
     assert [line.split("|")[2].strip() for line in lines if line.startswith(f"| {row}")] == [LIMITS[row]]
 
 
 def test_the_blocked_endpoints_are_those_of_the_code() -> None:
-    text = (FOLDER / "access.md").read_text()
+    text = (ROOT / "docs/concepts/security.md").read_text()
     table = text.partition("| endpoints below `/v1/` |")[2].partition("\n\n")[0]
     assert sorted(f"/v1/{name}" for name in re.findall(r"`([^`]+)`", table)) == sorted(access.BLOCKED)

@@ -1,6 +1,5 @@
 """Each task, flag, setting, command, JSON field, metric and unit of the last release still exists."""
 
-import re
 import sys
 import tomllib
 
@@ -32,10 +31,8 @@ def test_no_public_name_of_the_last_release_has_disappeared(today):
     assert sorted(names_in(RECORD.read_text()) - today) == []
 
 
-def test_the_manual_lists_the_public_python_names_and_each_exists():
-    table = (ROOT / "docs/reference/package.md").read_text().partition("## Public Python names")[2]
-    names = re.findall(r"`(\w+\.[\w.]+)`(?=,| \|)", table)
-    assert names == [
+def test_the_public_python_names_exist():
+    names = [
         "consul_docker_host.api.tasks",
         "pyinfra_deploy.host.consul_docker_host",
         "pyinfra_deploy.host.consul_docker_host_removed",

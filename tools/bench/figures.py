@@ -16,6 +16,7 @@ from consul_docker_host.core.report import say, table, warn
 from consul_docker_host.core.workspace import Workspace, write_text
 from consul_docker_host.testbed.consul_binary import VERSION
 from tools.docs.figures import Bar, Benchmark, Figure, Measured, benchmarks_text, figures_file, number, read_benchmarks
+from tools.release.version import current_version
 from tools.runner.results import results_folder
 
 # A machine is busy if other work takes more than this many cores before a benchmark begins.
@@ -57,7 +58,8 @@ def measuring(work: Workspace, task: str, *, rounds: int) -> Iterator[Path]:
         notes.unlink(missing_ok=True)
         raise
     day, seconds = datetime.now(tz=UTC).strftime("%Y-%m-%d"), round(time.monotonic() - begin)
-    _append(notes, {"day": day, "machine": shape, "consul": VERSION, "rounds": rounds, "seconds": seconds})
+    versions = {"version": current_version(work), "consul": VERSION}
+    _append(notes, {"day": day, **versions, "machine": shape, "rounds": rounds, "seconds": seconds})
     say(f"{task} took {seconds} s on {shape}")
 
 

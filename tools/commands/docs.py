@@ -20,30 +20,26 @@ lazy from consul_docker_host.testbed.distributions import platform_rows, read_di
 lazy from host_program.cli import commands
 lazy from host_program.health import checks as host_checks
 lazy from host_program.health import items as host_items
-lazy from pyinfra_deploy.inventory.data import KEYS, name_in_inventory
-lazy from tools.docs.commands_page import TaskHelp, check_page, host_commands_page, tasks_page
+lazy from tools.docs.commands_page import TaskHelp, describe_host_commands, describe_items, describe_tasks
 lazy from tools.docs.figures import read_benchmarks
-lazy from tools.docs.markdown import table
-lazy from tools.docs.performance_page import with_results
+lazy from tools.docs.markdown import table, with_parts
+lazy from tools.docs.performance_page import describe_results
 lazy from tools.docs.pictures import draw_pictures
-lazy from tools.docs.settings_page import host_keys_page, settings_page
+lazy from tools.docs.settings_page import describe_deploy_keys, describe_settings
 lazy from tools.docs.site import build_site
 
 # The long form of an option, which may be --[no-]NAME.
 LONG = re.compile(r"--(?:\[no-\])?([a-z-]+)")
-PLATFORM_HEADS = ("system", "tests")
-PLATFORMS = re.compile(rf"^\| {' [|] '.join(PLATFORM_HEADS)} \|\n(?:\|.*\n)+", re.MULTILINE)
 
 
 def build_docs() -> None:
     """Build the documentation as a site with a search, into build/docs.
 
-    Pictures and reference pages are written into docs/ first, from the code and data that they show.
+    Pictures and reference tables are written into docs/ first, from the code and data that they show.
     """
     work = Workspace()
     for path, text in generated_pages(work).items():
         if not path.is_file() or path.read_text() != text:
-            path.parent.mkdir(parents=True, exist_ok=True)
             write_text(path, text)
             say(f"{work.shown(path)}: written; commit it")
     say(work.shown(build_site(work)))
@@ -51,28 +47,23 @@ def build_docs() -> None:
 
 def generated_pages(work: Workspace) -> Mapping[Path, str]:
     """Return the files that follow from code and data, or have a table that does, with their texts."""
-    settings, folder = project_settings(work), work.root / "docs" / "reference"
-    names = {str(key["name"]): name_in_inventory(str(key["name"])) for key in KEYS}
-    schemas = sorted((work.root / "tests" / "host").glob("*.schema.json"))
-    schema = work.root / "tests" / "host" / "check.schema.json"
-    limits, performance = folder / "limits.md", work.root / "docs" / "concepts" / "performance.md"
-    items, checks = host_items.NAMES, host_checks.CHECKS.items()
-    return {
-        **draw_pictures(work, settings),
-        schema: with_items(schema.read_text(), items),
-        limits: with_platforms(limits.read_text()),
-        performance: with_results(performance.read_text(), read_benchmarks(work)),
-        folder / "settings.md": settings_page(work),
-        folder / "host-keys.md": host_keys_page(settings, names),
-        folder / "check.md": check_page({name: sys.modules[check.__module__].__doc__ or "" for name, check in checks}),
-        folder / "commands.md": host_commands_page(commands.COMMANDS, schemas),
-        folder / "tasks.md": tasks_page(tasks_of_cdh()),
+    parts = {
+        "platforms": table(("system", "tests"), platform_rows(read_distributions())),
+        "settings": describe_settings(work),
+        "deploy keys": describe_deploy_keys(),
+        "items": describe_items(
+            {name: sys.modules[check.__module__].__doc__ or "" for name, check in host_checks.CHECKS.items()}
+        ),
+        "host commands": describe_host_commands(commands.COMMANDS),
+        "tasks": describe_tasks(tasks_of_cdh()),
+        **{task: describe_results(task, benchmark) for task, benchmark in read_benchmarks(work).items()},
     }
-
-
-def with_platforms(text: str) -> str:
-    """Return a page whose table of platforms is that of packaging/testbed/distributions.toml."""
-    return PLATFORMS.sub(lambda _: table(PLATFORM_HEADS, platform_rows(read_distributions())) + "\n", text, count=1)
+    schema = work.root / "docs/schemas/check.schema.json"
+    return {
+        **draw_pictures(work, project_settings(work)),
+        schema: with_items(schema.read_text(), host_items.NAMES),
+        **{page: with_parts(page.read_text(), parts) for page in sorted(work.root.glob("docs/**/*.md"))},
+    }
 
 
 def with_items(schema: str, names: Sequence[str]) -> str:

@@ -100,7 +100,7 @@ def run_image_tests(*, long: bool = False, strict: bool = False, args: str = "")
 def run_consul_tests(*, consul: str = "") -> None:
     """Test one version of Consul: the drills of `cdh test`, and the tests of its undocumented details.
 
-    docs/concepts/consul-internals.md names those tests. A version that cannot be downloaded is refused.
+    docs/dev/consul-internals.md names those tests. A version that cannot be downloaded is refused.
     """
     work = Workspace()
     tests, release = runner.named_tests(work), runner.get_release(consul or VERSION)

@@ -50,9 +50,10 @@ type Measured = Figure | Bar | Table
 
 
 class Benchmark(BaseModel):
-    """The last run of a task, which took ``seconds``; ``consul`` is the version that the tests ran then."""
+    """The last run of a task, which took ``seconds``, with this ``version`` of the package and this ``consul``."""
 
     day: str
+    version: str
     machine: str
     consul: str
     rounds: int

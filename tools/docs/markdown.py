@@ -1,12 +1,14 @@
 """Write Markdown that GitHub and the site's parser read in the same way."""
 
 import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
+
+PART = re.compile(r"^(<!-- written by \./inv docs: (.+) -->\n)(?s:.*?)(?=^<!-- end -->$)", re.MULTILINE)
 
 
-def page(title: str, sources: str, *parts: str) -> str:
-    """Return a page with a note on the command that writes it, and from what; blank lines separate its parts."""
-    return "\n\n".join([f"<!-- Written by ./inv docs from {sources}: do not edit. -->", f"# {title}", *parts]) + "\n"
+def with_parts(page: str, parts: Mapping[str, str]) -> str:
+    """Return a page in which each generated part stands between the comment that names it and the next end."""
+    return PART.sub(lambda found: f"{found[1]}\n{parts[found[2]]}\n\n", page)
 
 
 def table(heads: Sequence[str], rows: Iterable[Sequence[str]]) -> str:

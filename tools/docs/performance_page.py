@@ -1,38 +1,24 @@
-"""Put the recorded results into docs/concepts/performance.md, each between the two comments that name its command."""
+"""Write the recorded results of a benchmark as tables, for docs/concepts/performance.md."""
 
 import math
-import re
 from collections.abc import Mapping, Sequence
 
 from tools.docs.figures import Bar, Benchmark, number
 from tools.docs.markdown import code, table
 
-RESULTS = re.compile(r"^(<!-- results of (\./inv (\S+).*) -->\n)(?s:.*?)(?=^<!-- end of results -->$)", re.MULTILINE)
 OF_PEER = ", with the article's set-up"
-# The page names it once, at its top.
-USUAL_MACHINE = "2 cores (Intel(R) Xeon(R) Processor), 24 GiB"
 
 
-def with_results(text: str, by_task: Mapping[str, Benchmark]) -> str:
-    """Return the page with these results in place of those that it has."""
-
-    def replaced(found: re.Match[str]) -> str:
-        head, command, task = found.groups()
-        results = _results(by_task[task], command) if task in by_task else f"{code(command)} has no recorded run."
-        return f"{head}\n{results}\n\n"
-
-    return RESULTS.sub(replaced, text)
-
-
-def _results(benchmark: Benchmark, command: str) -> str:
+def describe_results(task: str, benchmark: Benchmark) -> str:
+    """Return the results of a task, with its command, its machine and the versions that it has measured."""
     parts = [_compared(benchmark.bars)] if benchmark.bars else []
     parts += [table(each.rows[0], each.rows[1:]) for each in benchmark.tables]
     if benchmark.figures:
         parts.append(_figures({each.subject: each.value for each in benchmark.figures}))
     rounds = f", {benchmark.rounds} rounds" if benchmark.rounds > 1 else ""
-    machine = "" if benchmark.machine.startswith(USUAL_MACHINE) else f" on {benchmark.machine}"
-    run = f"{code(command)}{rounds}, {math.ceil(benchmark.seconds / 60)} min"
-    return "\n\n".join([*parts, f"*{run}. {benchmark.day}{machine}, with Consul {benchmark.consul}.*"])
+    run = f"{code(f'./inv {task}')}{rounds}, {math.ceil(benchmark.seconds / 60)} min"
+    versions = f"Version {benchmark.version} with Consul {benchmark.consul}"
+    return "\n\n".join([*parts, f"*{run}. {versions}, on {benchmark.day}, on {benchmark.machine}.*"])
 
 
 def _figures(values: Mapping[str, str]) -> str:

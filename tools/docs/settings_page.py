@@ -11,28 +11,19 @@ from pydantic.fields import FieldInfo
 
 from consul_docker_host.commands import inventory_keys
 from consul_docker_host.core.workspace import Workspace
-from consul_docker_host.settings.host_keys import HostKey, read_host_keys, read_kinds
+from consul_docker_host.settings.host_keys import read_host_keys
 from consul_docker_host.settings.mistakes import table_of
-from consul_docker_host.settings.model import Check, Service, Settings
-from consul_docker_host.settings.schema import Commented, read_comments
-from pyinfra_deploy.inventory.data import DEPLOY_KEYS
-from tools.docs.markdown import block, code, page, plain, table
+from consul_docker_host.settings.model import Settings
+from consul_docker_host.settings.schema import read_comments
+from pyinfra_deploy.inventory.data import DEPLOY_KEYS, name_in_inventory
+from tools.docs.markdown import block, code, plain, table
 
 # This table takes any key of Consul.
 FURTHER = "consul.extra"
-INTRODUCTION = (
-    "Write the keys that differ into [your project's `cdh.toml`](../build/package.md#settings). A key with a second"
-    " name in capitals is also a [host setting](host-keys.md)."
-)
-HOST_INTRODUCTION = (
-    "`/etc/default/consul-docker-host` has the settings of one host, as `KEY=value` lines"
-    " ([syntax](limits.md#the-settings-file)). They override Consul's own files, which override the package's built-in"
-    " values. `consul-docker-host set KEY=VALUE` changes a setting and applies it. Upgrades never change the file."
-)
 
 
 def valid_values(field: FieldInfo) -> str:
-    """Return which values a field takes, in the notation of TOML; empty where the text of the key says it."""
+    """Return which values a field takes, in the notation of TOML; empty where its default or its text says it."""
     annotation = field.annotation
     if typing.get_origin(annotation) is typing.Literal:
         return ", ".join(
@@ -41,19 +32,15 @@ def valid_values(field: FieldInfo) -> str:
     limits = {type(each): each for each in field.metadata}
     if Ge in limits and Le in limits:
         return f"{limits[Ge].ge} to {limits[Le].le}"
-    if annotation is bool:
-        return "`true`, `false`"
-    if typing.get_origin(annotation) is tuple:
-        return "a list"
     return ""
 
 
-def settings_page(work: Workspace) -> str:
-    """Return the page of all settings."""
+def describe_settings(work: Workspace) -> str:
+    """Return a section for each table of the settings, in which a key has all its names."""
     text = (work.packaging / "settings.toml").read_text()
     comments, defaults = read_comments(text), tomllib.loads(text)
-    on_host = {each.setting: each.name for each in read_host_keys()}
-    parts = [INTRODUCTION]
+    on_host = {each.setting: each for each in read_host_keys()}
+    parts = []
     for home, values in _tables(defaults):
         if home not in comments.tables:  # the value of a key, such as overlay.modes
             continue
@@ -66,13 +53,15 @@ def settings_page(work: Workspace) -> str:
             dotted = f"{home}.{name}"
             if dotted not in comments.keys:
                 continue
-            names = f"{code(name)}<br>{code(on_host[dotted])}" if dotted in on_host else code(name)
-            meaning = _with_values(plain(comments.keys[dotted]), valid_values(field))
-            rows.append([names, code(_toml(values[name])), meaning])
+            names, meaning = [name], comments.keys[dotted]
+            if key := on_host.get(dotted):
+                names, meaning = [name, key.name, name_in_inventory(key.name)], key.explanation
+            meaning = _with_values(plain(meaning), valid_values(field))
+            rows.append(["<br>".join(map(code, names)), code(_toml(values[name])), meaning])
         parts += [plain(comments.tables[home])] if comments.tables[home] else []
         parts.append(table(["key", "default", "meaning"], rows))
-    parts += [*_example("applications", comments.applications), *_services(comments)]
-    return page("Build settings", "packaging/settings.toml and the settings' model", *parts)
+    parts += [*_example("applications", comments.applications), *_example("services", comments.services)]
+    return "\n\n".join(parts)
 
 
 def _further_keys(comment: str) -> Iterator[str]:
@@ -91,52 +80,19 @@ def _example(name: str, comment: str) -> Iterator[str]:
     yield block("\n".join(lines[first:]), "toml")
 
 
-def _services(comments: Commented) -> Iterator[str]:
-    """Yield the part on the host's own services."""
-    yield from _example("services", comments.services)
-    for name, model in (("[[services]]", Service), ("[[services.checks]]", Check)):
-        rows = [[code(key), _default(field), valid_values(field)] for key, field in model.model_fields.items()]
-        yield table([f"key of {code(name)}", "default", "values"], rows)
-
-
 def _with_values(meaning: str, values: str) -> str:
     """Return what a key means, with its valid values in a line of their own."""
     return "<br>".join(filter(None, [meaning, values and f"Values: {values}"]))
 
 
-def _default(field: FieldInfo) -> str:
-    if field.is_required():
-        return "required"
-    return code(_toml(field.default if not isinstance(field.default, tuple) else list(field.default)))
-
-
-def host_keys_page(defaults: Settings, names: Mapping[str, str]) -> str:
-    """Return the page of a host's keys and of the deploy's own; ``names`` are the host's keys in an inventory."""
-    rows = []
-    for key in read_host_keys():
-        meaning = _with_values(plain(key.explanation), host_values(key))
-        rows.append([f"{code(key.name)}<br>{code(names[key.name])}", code(key.built_in(defaults)), meaning])
-    of_deploy = [
+def describe_deploy_keys() -> str:
+    """Return the table of the inventory's keys that are no settings of a host."""
+    rows = [
         [code(name), code(default), plain(meaning)]
         for name, default, meaning in inventory_keys.rows()
         if name in DEPLOY_KEYS
     ]
-    return page(
-        "Host settings and inventory keys",
-        "packaging/host-keys.toml and pyinfra_deploy/inventory/data.py",
-        HOST_INTRODUCTION,
-        table(["key, and its name in an inventory", "built in", "meaning"], rows),
-        "## Keys of the deploy",
-        f"{inventory_keys.INTRODUCTION} The keys for the gossip key, certificates and ACL tokens name local files,"
-        " which the deploy copies to the host. An inventory also takes these keys:",
-        table(["key", "default", "meaning"], of_deploy),
-    )
-
-
-def host_values(key: HostKey) -> str:
-    """Return which values a host accepts for a key."""
-    choices = ", ".join(map(code, key.choices))
-    return choices or plain(read_kinds()[key.kind])
+    return table(["key", "default", "meaning"], rows)
 
 
 def _tables(tables: Mapping[str, typing.Any], home: str = "") -> Iterator[tuple[str, Mapping[str, typing.Any]]]:

@@ -23,7 +23,7 @@ from tools.runner.results import NEEDS_CONSUL, Case, Outcome, SuiteResult, step_
 from tools.runner.summary import conclude
 from tools.runner.together import Run, run_together
 
-PAGE = "docs/concepts/consul-internals.md"
+PAGE = "docs/dev/consul-internals.md"
 CDH = [sys.executable, "-c", "from consul_docker_host.commands.cdh import main; main()"]
 CHOICE = Choice(is_strict=True, at_once=2)
 

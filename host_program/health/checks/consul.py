@@ -59,7 +59,8 @@ def check(facts: Facts) -> Iterator[Finding]:
         if facts.consul.agent.is_gossip_open and admission.is_kept_open(facts.host, facts.consul.effective.theirs):
             yield warn(
                 "has kept its unencrypted gossip, so anybody who reaches this host can join its cluster",
-                f"give all hosts a key, as the manual's page on clusters says; or accept that: {SET} OPEN_GOSSIP=yes",
+                'give all hosts a key, as "Use your own secrets" in the manual says; '
+                f"or accept that: {SET} OPEN_GOSSIP=yes",
             )
         if access.are_acls_ignored(facts.host, facts.consul.agent.itself):
             yield warn(

@@ -11,7 +11,7 @@ from tests.host.conftest import COMMAND, REPOSITORY
 from tests.host.healthy import HealthyHost, in_process
 from tests.host.layouts import UNIT, unit
 
-SCHEMA = json.loads((REPOSITORY / "tests/host/config.schema.json").read_text())
+SCHEMA = json.loads((REPOSITORY / "docs/schemas/config.schema.json").read_text())
 LAYERS = (
     "-config-dir=/run/consul-docker-host/base.d -config-dir=/etc/consul.d -config-dir=/run/consul-docker-host/consul.d"
 )

@@ -14,7 +14,7 @@ from tests.host.conftest import COMMAND, REPOSITORY
 from tests.host.healthy import ADDRESS, EVERYWHERE, HealthyHost, in_process, units
 from tests.host.layouts import LAYOUTS, UNIT, unit
 
-SCHEMA = json.loads((REPOSITORY / "tests/host/plan.schema.json").read_text())
+SCHEMA = json.loads((REPOSITORY / "docs/schemas/plan.schema.json").read_text())
 SITE = """datacenter = "eu-1"
 server = true
 bootstrap_expect = 3

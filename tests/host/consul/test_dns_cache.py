@@ -43,7 +43,7 @@ def test_an_agent_gets_servers_then_a_token_then_other_policies(tmp_path):
         cluster.register("web", "10.1.0.1", token=MANAGEMENT)
         wait_until(lambda: cluster.addresses(PORT_53, WEB), "the token")
         for rules, expected in ((READ + 'service "web" { policy = "deny" }', []), (READ, ["10.1.0.1"])):
-            # Twice, as docs/reference/dns.md says. A server resets the cache's streams before it commits the change
+            # Twice, as docs/operate/dns.md says. A server resets the cache's streams before it commits the change
             # (Commit in agent/consul/state/memdb.go), and a stream that is back at once keeps the former rules.
             for _ in range(2):
                 cluster.api(f"acl/policy/{policy['ID']}", {"Name": "dns", "Rules": rules}, token=MANAGEMENT)

@@ -1,4 +1,4 @@
-"""Real agents have the undocumented fields, files and behaviours of docs/concepts/consul-internals.md."""
+"""Real agents have the undocumented fields, files and behaviours of docs/dev/consul-internals.md."""
 
 import contextlib
 import io

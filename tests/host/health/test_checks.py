@@ -32,7 +32,7 @@ from tests.host.healthy import (
     units,
 )
 
-SCHEMA = json.loads((REPOSITORY / "tests/host/check.schema.json").read_text())
+SCHEMA = json.loads((REPOSITORY / "docs/schemas/check.schema.json").read_text())
 FAULTS = (
     faults_consul.FAULTS | faults_docker.FAULTS | faults_existing.FAULTS | faults_cluster.FAULTS | faults_serving.FAULTS
 )

@@ -61,7 +61,7 @@ ExecStartPre=
 ExecStartPre=-ssh-keygen -q -t ed25519 -N '' -f /etc/ssh/ssh_host_ed25519_key
 END"""
 CONSUMER = Path(__file__).parents[1] / "programs/consumer.py"
-GUIDE = Path(__file__).parents[3] / "docs/operate/application.md"
+GUIDE = Path(__file__).parents[3] / "docs/deploy/proxy.md"
 REQUEST_SECONDS = 3
 
 

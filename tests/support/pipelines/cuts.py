@@ -1,4 +1,4 @@
-"""Every way in which a rehearsed step differs from the real one; docs/reference/limits.md describes them."""
+"""Every way in which a rehearsed step differs from the real one; docs/dev/testing.md describes them."""
 
 import re
 import shlex
@@ -12,7 +12,7 @@ from tools.runner.consul import named_tests
 from tools.runner.suites import ALL
 from tools.runner.summary import NOTHING_RAN
 
-PAGE = ROOT / "docs/reference/limits.md"
+PAGE = ROOT / "docs/dev/testing.md"
 # By then `cdh image` has checked its tools, and has the container images, Consul and the package.
 IMAGE_IS_SET_UP = "making the plain system"
 REACHES_INTERNET = re.compile(r"https://|packer init|podman build")
@@ -20,7 +20,7 @@ REACHES_INTERNET = re.compile(r"https://|packer init|podman build")
 
 def steps_left_out():
     """Return the job and the name of each step that the manual lists as not rehearsed."""
-    section = PAGE.read_text().partition("### Pipelines")[2]
+    section = PAGE.read_text().partition("## Pipelines")[2]
     rows = re.findall(r"(?m)^\| `([\w-]+)` \| (.+?) \|", section)
     return {(job, name) for job, names in rows for name in re.findall(r'"(.+?)"', names)}
 

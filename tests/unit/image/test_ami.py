@@ -194,7 +194,7 @@ def test_the_documented_policy_and_the_remedy_have_exactly_the_actions_that_are_
     with pytest.raises(BuildError) as caught:
         commands.make_ami(image=str(image), share_with=ACCOUNT)
     used = set(calls.made).union(*(IMPLIED.get(name, ()) for name in parameters))
-    (policy,) = re.findall(r"(?s)```json\n(.*?)```", (ROOT / "docs/install/images.md").read_text())
+    policy = (ROOT / "docs/examples/ami-policy.json").read_text()
     assert {action for statement in json.loads(policy)["Statement"] for action in statement["Action"]} == used
     assert [action for action in used if action.partition(":")[2] not in caught.value.hint] == []
 

@@ -15,7 +15,7 @@ from tests.unit.pyinfra_deploy.ssh.test_session import small_deb
 
 pytestmark = pytest.mark.slow
 
-GUIDE = (ROOT / "docs/install/fleet.md").read_text().partition("## In your own pyinfra project")[2]
+GUIDE = (ROOT / "docs/deploy/fleet.md").read_text().partition("## In your own pyinfra project")[2]
 INVENTORY = """
 import fake_hosts
 data = {"fake_delay": 0, "fake_delay_jitter": 0, "fake_responses": {"read_installed": "deb"}, "cdh_consul": "none"}

@@ -3,11 +3,13 @@
 from consul_docker_host.core.workspace import Workspace
 from tools.bench.figures import record, report
 from tools.docs.figures import Bar, Benchmark, Figure, Table, benchmarks_text, figures_file, read_benchmarks
-from tools.docs.performance_page import with_results
+from tools.docs.markdown import with_parts
+from tools.docs.performance_page import describe_results
 
-PAGE = "Method.\n\n<!-- results of ./inv bench.dns -->\nformer\n<!-- end of results -->\n"
+PAGE = "Method.\n\n<!-- written by ./inv docs: bench.dns -->\nformer\n<!-- end -->\n"
 BENCHMARK = Benchmark(
     day="2026-01-31",
+    version="1.4.0",
     machine="2 cores",
     consul="1.14.11",
     rounds=1,
@@ -26,11 +28,13 @@ BENCHMARK = Benchmark(
 
 
 def test_results_replace_the_former_ones_as_tables() -> None:
-    text = with_results(PAGE, {"bench.dns": BENCHMARK})
+    parts = {"bench.dns": describe_results("bench.dns", BENCHMARK)}
+    text = with_parts(PAGE, parts)
     assert "|  | Few | Many |\n|---|---|---|\n| ours | 12,261 | 7 |\n| peer | 4.58 |  |\n" in text
     assert "| ratio | 2.36 |\n| lost | 1 (peer: 9) |\n\n" in text
     assert "former" not in text
-    assert with_results(text, {"bench.dns": BENCHMARK}) == text
+    assert "`./inv bench.dns`, 1 min. Version 1.4.0 with Consul 1.14.11, on 2026-01-31, on 2 cores." in text
+    assert with_parts(text, parts) == text
 
 
 def test_the_notes_of_a_run_are_recorded_beside_those_of_other_tasks(tmp_path) -> None:

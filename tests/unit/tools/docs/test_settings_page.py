@@ -1,14 +1,12 @@
 """The reference of settings and keys: every key is there, with its default, its valid values and its comment."""
 
-import re
 import tomllib
 
 from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.settings.host_keys import read_host_keys
-from consul_docker_host.settings.load import project_settings
 from consul_docker_host.settings.model import Settings
 from tests.unit.kit import DEFAULTS, model_keys
-from tools.docs.settings_page import host_keys_page, read_comments, settings_page
+from tools.docs.settings_page import describe_settings, read_comments
 
 WORK = Workspace()
 COMMENTED = """
@@ -37,7 +35,7 @@ def test_a_comment_belongs_to_its_keys() -> None:
 
 
 def test_every_key_has_its_row_with_a_meaning() -> None:
-    text = settings_page(WORK)
+    text = describe_settings(WORK)
     for dotted in model_keys(Settings):
         table, _, name = dotted.rpartition(".")
         part = text.partition(f"## [{table}]\n")[2].partition("\n## ")[0]
@@ -46,22 +44,18 @@ def test_every_key_has_its_row_with_a_meaning() -> None:
 
 
 def test_limits_and_choices_are_the_model_s() -> None:
-    text = settings_page(WORK)
-    assert '| `access`<br>`CONSUL_ACCESS` | `""` | what containers may do' in text
+    text = describe_settings(WORK)
     assert '<br>Values: `""`, `"full"`, `"open"`, `"keys"`, `"read"`, `"dns"` |' in text
-    assert "(0 to 2)<br>Values: 0 to 2 |" in text
+    assert "<br>Values: 0 to 2 |" in text
 
 
-def test_every_key_of_a_host_has_its_row() -> None:
-    names = {key.name: f"cdh_{key.name.lower()}" for key in read_host_keys()}
-    text = host_keys_page(project_settings(WORK), names)
-    for key, name in names.items():
-        (row,) = [line for line in text.splitlines() if line.startswith(f"| `{key}`<br>`{name}` |")]
-        # A row explains its own key, and not by the one above it.
-        assert re.search(r"\| [A-Za-z][^|]*<br>Values: [^|]+ \|$", row), row
+def test_every_key_of_a_host_has_one_row_with_its_three_names() -> None:
+    text = describe_settings(WORK)
+    assert '| `bind_addr`<br>`HOST_IP`<br>`cdh_host_ip` | `""` | The address at which other hosts' in text
+    assert [key.name for key in read_host_keys() if text.count(f"<br>`{key.name}`<br>`cdh_") != 1] == []
 
 
 def test_the_example_of_a_service_is_that_of_the_settings() -> None:
-    example = settings_page(WORK).partition("## [[services]]")[2].partition("```toml\n")[2].partition("```")[0]
+    example = describe_settings(WORK).partition("## [[services]]")[2].partition("```toml\n")[2].partition("```")[0]
     assert tomllib.loads(example)["services"][0]["checks"]
     assert 'name = "redis"' in DEFAULTS.read_text()

@@ -26,8 +26,8 @@ def test_every_page_is_in_the_site_and_in_its_search(site: Path) -> None:
     index = (site / "searchindex.js").read_text()
     for path in (ROOT / "docs").rglob("*.md"):
         name = str(path.relative_to(ROOT / "docs").with_suffix(""))
-        assert name == "README" or (site / f"{name}.html").is_file(), name
-        assert name == "README" or f'"{name}"' in index, name
+        is_for_users = name != "README" and not name.startswith("dev/")
+        assert ((site / f"{name}.html").is_file(), f'"{name}"' in index) == (is_for_users, is_for_users), name
 
 
 def test_a_page_loads_nothing_from_elsewhere(site: Path) -> None:

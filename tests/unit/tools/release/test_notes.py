@@ -41,7 +41,7 @@ def changelog(tmp_path: Path) -> Path:
 
 def test_the_unreleased_notes_are_those_of_no_version(changelog: Path) -> None:
     assert [release.version for release in read_changelog(changelog)] == ["1.0.0"]
-    assert read_changelog(changelog)[0].notes == ("First.",)
+    assert read_changelog(changelog)[0].notes == ("On a host:", "First.")
     assert count_notes(find_section(TEXT, UNRELEASED)) == 2
 
 
@@ -68,5 +68,5 @@ def test_a_version_without_notes_is_refused(changelog: Path) -> None:
 
 def test_the_project_has_notes_of_its_version_and_a_place_for_new_ones() -> None:
     newest = read_changelog(ROOT / "CHANGELOG.md")[0]
-    assert count_notes(notes_of(ROOT / "CHANGELOG.md", newest.version)) == len(newest.notes)
+    assert notes_of(ROOT / "CHANGELOG.md", newest.version).splitlines()[0] == newest.notes[0]
     assert (ROOT / "CHANGELOG.md").read_text().count(f"\n{UNRELEASED}\n") == 1
