@@ -18,6 +18,7 @@ from tests.support.documented import block_with, steps
 pytestmark = [pytest.mark.only_on("debian-13"), pytest.mark.needs("gpg", "gpg-agent"), pytest.mark.timeout(900)]
 
 INSTALL = "apt install consul-docker-host"
+LOOKUP = "getent hosts nginx.service.consul"
 
 
 @pytest.fixture
@@ -34,13 +35,12 @@ def test_apt_installs_the_package_by_its_name_and_a_container_gets_a_name(lab, u
     image = ready_image(lab, application.engine_image(lab, "docker-upgrades"), "application-upgrades", installer)
     adding = block_with(ROOT / "docs/install/hosts.md", INSTALL).removesuffix(f"{INSTALL}\n")
     (step,) = steps(ROOT / "README.md")
-    *commands, lookup = step.commands
     with lab.host(image, name=step.host, resolv_conf=upstream.resolv_conf) as host:
         load_images(host)
         Client(host).serve(repository)
         host.run("rm -f /etc/apt/sources.list /etc/apt/sources.list.d/*")
         host.run(["sh", "-ec", adding.replace("https://packages.example.com", URL)], seconds=120)
-        for command in commands:
+        for command in step.commands:
             host.run(f"yes | {command}", seconds=300)
-        host.wait_until(lookup, 30)
-        assert host.output(lookup).split() == [host.address(), "nginx.service.consul"]
+        host.wait_until(LOOKUP, 30)
+        assert host.output(LOOKUP).split() == [host.address(), "nginx.service.consul"]
