@@ -51,7 +51,7 @@ def window(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Browser]:
 
 def test_the_search_finds_a_page_without_a_server(window: Browser, site: str) -> None:
     window.open(f"{site}/search.html?q=gossip")
-    assert "Set up a cluster" in window.driver.execute_async_script(FOUND)
+    assert "Use your own secrets" in window.driver.execute_async_script(FOUND)
 
 
 @pytest.mark.parametrize("page", PAGES)
