@@ -21,7 +21,7 @@ from host_program.cluster import (
     store,
 )
 from host_program.cluster.archive import Backup
-from host_program.consul import access, api, quorum, releases
+from host_program.consul import access, admission, api, quorum, releases
 from host_program.consul.admin import subcommands
 from host_program.consul.api import ALIVE
 from host_program.consul.config import effective
@@ -127,6 +127,8 @@ def _install_settings(host: Host, backup: Backup) -> Host:
     values = {key: _value(host, backup, key, value) for key, value in values.items()}
     if values["ACL"] != "off" and MANAGEMENT not in secrets and not subcommands.token(()):
         raise Failure(f"{backup.path} has no management token, and {UNCHANGED}; set CONSUL_HTTP_TOKEN to the cluster's")
+    if "GOSSIP_KEY_FILE" not in secrets and host.values[admission.KEY] != "yes":
+        _keep_gossip_open(host, backup)
     values.update(dict.fromkeys(host.built_in.secrets, ""), ROLE="server", BOOTSTRAP_EXPECT="1", RETRY_JOIN="")
     host = new_server.limit_applications(host, backup)
     os.makedirs(host.path(store.RESTORED), exist_ok=True)
@@ -135,6 +137,18 @@ def _install_settings(host: Host, backup: Backup) -> Host:
         write_private(host.path(values[key]), content, group=-1, mode=0o600, is_synced=True)
     write_private(host.path(store.RESTORING), b"", group=-1, mode=0o600, is_synced=True)
     return store.set_keys(host, {key: value for key, value in values.items() if value != host.values[key]})
+
+
+def _keep_gossip_open(host: Host, backup: Backup) -> None:
+    """Admit the clients of a cluster without a key, as an upgraded member does; `check` warns of that."""
+    if admission.KEY in host.lines:
+        raise Failure(
+            f"the cluster of {backup.path} has no gossip key, so this host would admit none of its clients, and"
+            f" {UNCHANGED}; first run: {SET} {admission.KEY}=yes"
+        )
+    record = host.path(admission.RECORD)
+    os.makedirs(os.path.dirname(record), exist_ok=True)
+    write_private(record, b"yes\n", group=-1, mode=0o644, is_synced=True)
 
 
 def _value(host: Host, backup: Backup, key: str, value: str) -> str:

@@ -10,6 +10,8 @@ from host_program.applications import plan, project, selection, serving
 from host_program.cluster import enrol, new_server, restoration
 from host_program.cluster.archive import Backup, Manifest
 from host_program.cluster.join_token import JoinToken
+from host_program.consul import admission
+from host_program.consul.config import agent_config
 from host_program.consul.rendering.member import cluster_id
 from host_program.settings import FILE, load_host, membership
 from host_program.system.changes import Change
@@ -133,3 +135,23 @@ def test_containers_that_stay_stop_the_restore(host, cas, monkeypatch):
     monkeypatch.setattr(plan, "restart", lambda _: Change("application", "remove", lambda: None))
     with pytest.raises(Failure, match="the containers of db are not removed, so the cluster is not restored yet"):
         new_server.limit_applications(host, backup_of(cas["first"]))
+
+
+@pytest.mark.parametrize("has_key", [False, True])
+def test_a_new_server_stays_open_to_the_clients_of_a_cluster_without_a_gossip_key(rendered, tmp_path, has_key):
+    backup = backup_of()
+    backup.manifest.settings.update(ACL="off", CONSUL_ACCESS="open")
+    if has_key:
+        backup.files["secrets/GOSSIP_KEY_FILE"] = b"a" * 43 + b"="
+    server = restoration._install_settings(new_host(rendered, tmp_path), backup)
+    theirs = agent_config.read(server)
+    assert (admission.is_closed(server, theirs), admission.is_kept_open(server, theirs)) == (False, not has_key)
+
+
+def test_a_host_that_forbids_open_gossip_refuses_a_backup_without_a_key(rendered, tmp_path):
+    backup = backup_of()
+    backup.manifest.settings.update(ACL="off", CONSUL_ACCESS="open")
+    host = write(new_host(rendered, tmp_path), FILE, "OPEN_GOSSIP=no\n")
+    with pytest.raises(Failure, match=r"has no gossip key.* nothing is changed.* set OPEN_GOSSIP=yes"):
+        restoration._install_settings(host, backup)
+    assert load_host(host.root).values["ROLE"] == "client"
