@@ -48,12 +48,12 @@ cdh() {{ {sys.executable} {CDH[0]} '{CDH[1]}' "$@"; }}
 
 
 class Team(ContainerFleet):
-    """A team that also builds install.sh, and follows the runbook."""
+    """A team whose install.sh starts all applications, even the database, and which follows the runbook."""
 
     def _build_package(self):
         if self._built != self.project.build:
             shutil.rmtree(self.directory / "dist", ignore_errors=True)
-            self._type("cdh build --backend=nfpm")
+            self._type("""cdh build --backend=nfpm --set 'docker.applications=["all"]'""")
             self._built = self.project.build
 
     def _type(self, block):
