@@ -222,7 +222,8 @@ def test_the_administrator_lets_a_release_start_without_the_data_which_stays(sit
     compose_kit.load_image(site.host, "store", PROGRAM, "VOLUME /rows")
     site.install("3.0.0", {"store/compose.yaml": "services: {db: {image: store}}"}, ["store"])
     remedy = site.wait_for("broken", "the former version still serves", name="store")["remedy"]
-    assert "store serves" in site.host.run(remedy.partition("to start without that data: ")[2], seconds=120).output
+    command = remedy.partition("to start without that data: ")[2].partition("; to go back: ")[0]
+    assert "store serves" in site.host.run(command, seconds=120).output
     assert site.host.output("cat $(docker volume inspect --format {{.Mountpoint}} store_pgdata)/table") == "rows"
     assert lines_of(site.host, "data") == []
 
