@@ -63,7 +63,9 @@ def test_a_flood_of_unanswered_names_takes_neither_the_memory_nor_the_next_answe
         # It answers the company's names, and passes all others to a socket that nobody reads.
         first, second = trial.stages[0].addresses
         place = (f"--listen-address={first}", "--bind-interfaces", "--no-resolv", "--dns-forward-max=20000")
-        cluster.start("first", *BARE_DNSMASQ, *place, f"--address=/{INTERNAL}/10.7.7.1", f"--server={second}")
+        # With a random port for each query, it would poll thousands of sockets, fall behind, and drop queries.
+        names = (f"--address=/{INTERNAL}/10.7.7.1", f"--server={second}", "--query-port=5300")
+        cluster.start("first", *BARE_DNSMASQ, *place, *names)
         with cluster.inside(lambda: socket.socket(type=socket.SOCK_DGRAM)) as link:
             link.bind((second, 53))
             wait_until(lambda: cluster.addresses(FORWARDER, NAME), "the first server")
