@@ -15,13 +15,13 @@ from consul_docker_host.core.run import network_environment, run
 from consul_docker_host.core.versions import version_key
 from consul_docker_host.core.workspace import Workspace, file_digest
 from consul_docker_host.package.archive_sources import KEY_NAME
-from consul_docker_host.package.changelog import UNRELEASED, read_changelog
+from consul_docker_host.package.changelog import UNRELEASED, list_notes, read_changelog
 from consul_docker_host.repository.publish import warnings
 from consul_docker_host.repository.signing import read_keys, usable
 from consul_docker_host.settings.files import archive_key
 from tools.release.addresses import check_addresses
 from tools.release.image_digests import FILES, IMAGE
-from tools.release.notes import count_notes, find_section
+from tools.release.notes import find_section
 
 BRANCH = "main"
 # The public key of the repository that the release workflow signs; the secret one is a secret of the workflow.
@@ -110,7 +110,7 @@ def check_changelog(work: Workspace, candidate: Candidate) -> str:
     """Return how many notes the version has; BuildError if it has none, or if some would belong to no version."""
     path = work.root / "CHANGELOG.md"
     releases = read_changelog(path)
-    unreleased = count_notes(find_section(path.read_text(), UNRELEASED))
+    unreleased = len(list_notes(find_section(path.read_text(), UNRELEASED).splitlines()))
     if candidate.is_new:
         if not unreleased:
             raise BuildError(f"CHANGELOG.md: no note below '{UNRELEASED}'", hint="write what users notice")

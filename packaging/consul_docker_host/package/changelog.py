@@ -17,6 +17,8 @@ RPM_RELEASES = 1
 HEADING = re.compile(r"## (?P<version>[0-9][^ ]*) - (?P<date>[0-9]{4}-[0-9]{2}-[0-9]{2})")
 # What comes next, above all versions (https://keepachangelog.com/): no package has these notes.
 UNRELEASED = "## Unreleased"
+# An empty line, a heading or an entry of a list; other lines go on with the one before.
+BEGINNING = re.compile(r"\s*$|#|\s*[-*] ")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -34,12 +36,9 @@ class Release:
 
 
 def read_changelog(path: Path) -> tuple[Release, ...]:
-    """Return the releases of CHANGELOG.md, newest first, without what is unreleased.
-
-    The notes of a release are its paragraphs and the entries of its lists.
-    """
+    """Return the releases of CHANGELOG.md, newest first, without what is unreleased."""
     releases: list[tuple[str, date, list[str]]] = []
-    notes: list[str] = []
+    section: list[str] = []
     try:
         lines = path.read_text().splitlines()
     except OSError as error:
@@ -48,19 +47,32 @@ def read_changelog(path: Path) -> tuple[Release, ...]:
         raise BuildError(f"{path}: is not UTF-8 text (byte {error.start})") from error
     for number, line in enumerate(lines, 1):
         if heading := HEADING.fullmatch(line.strip()):
-            notes = []
-            releases.append((heading["version"], _day(heading["date"], f"{path}:{number}"), notes))
+            section = []
+            releases.append((heading["version"], _day(heading["date"], f"{path}:{number}"), section))
         elif line.startswith("## ") and (releases or line.strip() != UNRELEASED):
             hint = f"write '## 1.0.0 - 2026-01-31', or above all versions '{UNRELEASED}'"
             raise BuildError(f"{path}:{number}: {line.strip()}: is not the heading of a version", hint=hint)
-        elif releases and line.strip() and not line.startswith("#"):
-            if notes and lines[number - 2].strip() and not line.startswith("- "):
-                notes[-1] = f"{notes[-1]} {line.strip()}"
-            else:
-                notes.append(line.removeprefix("- ").strip())
+        else:
+            section.append(line)
     if not releases:
         raise BuildError(f"{path}: no heading such as '## 1.0.0 - 2026-01-31'")
-    return tuple(Release(version=version, day=day, notes=tuple(notes)) for version, day, notes in releases)
+    return tuple(Release(version=version, day=day, notes=list_notes(lines)) for version, day, lines in releases)
+
+
+def list_notes(lines: list[str]) -> tuple[str, ...]:
+    """Return the paragraphs of a section and the entries of its lists."""
+    return tuple(line.removeprefix("- ").strip() for line in unwrap(lines) if line.strip() and not line.startswith("#"))
+
+
+def unwrap(lines: list[str]) -> list[str]:
+    """Return the lines with each paragraph, and each entry of a list, in one."""
+    joined: list[str] = []
+    for line in lines:
+        if not joined or BEGINNING.match(line) or not joined[-1].strip() or joined[-1].startswith("#"):
+            joined.append(line)
+        else:
+            joined[-1] = f"{joined[-1]} {line.strip()}"
+    return joined
 
 
 def _day(text: str, position: str) -> date:

@@ -8,7 +8,7 @@ import pytest
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.workspace import ROOT
 from consul_docker_host.package.changelog import UNRELEASED, read_changelog
-from tools.release.notes import count_notes, date_unreleased, find_section, notes_of, unwrap
+from tools.release.notes import date_unreleased, find_section, notes_of
 
 TEXT = """# Changes
 
@@ -42,7 +42,6 @@ def changelog(tmp_path: Path) -> Path:
 def test_the_unreleased_notes_are_those_of_no_version(changelog: Path) -> None:
     assert [release.version for release in read_changelog(changelog)] == ["1.0.0"]
     assert read_changelog(changelog)[0].notes == ("On a host:", "First.")
-    assert count_notes(find_section(TEXT, UNRELEASED)) == 2
 
 
 def test_a_release_dates_them_and_leaves_an_empty_heading(changelog: Path) -> None:
@@ -58,7 +57,8 @@ def test_a_release_dates_them_and_leaves_an_empty_heading(changelog: Path) -> No
 
 def test_notes_for_github_have_a_line_for_each_entry(changelog: Path) -> None:
     assert notes_of(changelog, "1.0.0") == "On a host:\n\n- First.\n"
-    assert "- A note that goes on in the next line.\n\n### Fixed" in unwrap(find_section(TEXT, UNRELEASED))
+    changelog.write_text(date_unreleased(TEXT, "1.1.0", date(2026, 2, 1)))
+    assert "- A note that goes on in the next line.\n\n### Fixed" in notes_of(changelog, "1.1.0")
 
 
 def test_a_version_without_notes_is_refused(changelog: Path) -> None:

@@ -42,11 +42,12 @@ def test_a_version_follows_the_last_tag(checkout: Workspace) -> None:
     assert "is not a version" in fault(lambda: status.check_version(checkout, site))
 
 
-def test_every_version_has_its_notes(checkout: Workspace) -> None:
+@pytest.mark.parametrize("note", ["- New.", "A paragraph of\ntwo lines."])
+def test_every_version_has_its_notes(checkout: Workspace, note: str) -> None:
     changelog = checkout.root / "CHANGELOG.md"
     assert status.check_changelog(checkout, AS_IT_IS) == "notes of 2026-01-31: 1"
     assert "no note below" in fault(lambda: status.check_changelog(checkout, NEW))
-    changelog.write_text(changelog.read_text().replace("## Unreleased\n", "## Unreleased\n\n- New.\n"))
+    changelog.write_text(changelog.read_text().replace("## Unreleased\n", f"## Unreleased\n\n{note}\n"))
     assert status.check_changelog(checkout, NEW) == "notes to be dated today: 1"
     assert "not in 0.1.0" in fault(lambda: status.check_changelog(checkout, AS_IT_IS))
     other = Candidate(version="0.3.0", current="0.3.0")
