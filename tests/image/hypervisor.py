@@ -11,19 +11,19 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from consul_docker_host.core.run import run, start
-from consul_docker_host.image.boot_test import FIXED_ADDRESSES, text_of
+from consul_docker_host.image.boot_test import AMD64_CPU, FIXED_ADDRESSES, text_of
 from consul_docker_host.testbed.speed import scaled
 from tests.support.machines.kvm import has_kvm
 from tests.support.machines.lan import Lan, mac_of
 
 # The defaults of Proxmox's wizard: i440fx with SeaBIOS, one core, and cloud-init's data on an IDE CD-ROM.
 WIZARD = (
-    "-machine pc -cpu qemu64 -device VGA"
+    f"-machine pc -cpu {AMD64_CPU} -device VGA"
     " -device virtio-scsi-pci -device scsi-hd,drive=disk,bootindex=1 -device ide-cd,bus=ide.1,drive=seed"
 )
 # This firmware has Microsoft's keys. The CD-ROM is where the guide to Proxmox puts it.
 SECURE_NVME = (
-    "-machine q35,smm=on -cpu qemu64 -global driver=cfi.pflash01,property=secure,value=on"
+    f"-machine q35,smm=on -cpu {AMD64_CPU} -global driver=cfi.pflash01,property=secure,value=on"
     " -drive if=pflash,format=raw,unit=0,readonly=on,file=/usr/share/OVMF/OVMF_CODE_4M.secboot.fd"
     " -drive if=pflash,format=raw,unit=1,file=vars.fd"
     " -device nvme,serial=1,drive=disk,bootindex=1 -device virtio-scsi-pci -device scsi-cd,drive=seed"

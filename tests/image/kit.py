@@ -335,6 +335,7 @@ class Booted:
         """Wait until it has told of so many boots and return the last."""
         deadline = time.monotonic() + scaled(seconds)
         while len(self.told()) < number:
+            assert "Kernel panic" not in text_of(self.folder / "console.log"), f"{self.name}: {self.report()}"
             assert time.monotonic() < deadline, f"{self.name}: {self.report()}"
             time.sleep(0.5)
         return self.told()[-1]

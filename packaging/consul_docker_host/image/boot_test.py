@@ -41,6 +41,8 @@ SCRIPTS = ("boot-test.sh", "boot_test_answers.py", "first-boot.sh")
 LASTING, LASTING_SCRIPTS = "/var/lib/proof", ("boot-test-end.sh", "boot_test_applications.py")
 # QEMU translates a library again for each address that it is loaded at. systemd applies this to one boot of the copy.
 FIXED_ADDRESSES = "type=11,value=io.systemd.credential:sysctl.extra=kernel.randomize_va_space=0"
+# In QEMU 7.2, cmpxchg16b can leave a pointer in the flags, and Linux then panics. Linux does without that instruction.
+AMD64_CPU = "qemu64,cx16=off"
 # Architecture -> QEMU's program, its machine, and the paths of Debian's firmware (code, variables).
 EMULATORS = {
     "amd64": ("qemu-system-x86_64", "q35", "/usr/share/OVMF/OVMF_CODE_4M.fd", "/usr/share/OVMF/OVMF_VARS_4M.fd"),
@@ -62,7 +64,7 @@ class Machine:
     def argv(self, folder: Path, disk: Path, seed: Path) -> list[str]:
         """Return QEMU's command; ``disk`` (qcow2) is written to, ``seed`` has the data of the first boot."""
         program, machine_type, code, _ = EMULATORS[self.architecture]
-        accelerator = ("tcg,thread=multi", "qemu64" if self.architecture == "amd64" else "cortex-a72")
+        accelerator = ("tcg,thread=multi", AMD64_CPU if self.architecture == "amd64" else "cortex-a72")
         if not self.is_emulated:
             accelerator = ("kvm", "host")
         # In an empty network of its own the guest has an address, a router and a name server, but reaches nothing else.

@@ -26,6 +26,11 @@ def test_a_machine_boots_without_a_way_out_and_reads_the_seed_alone() -> None:
     assert [word for word in argv if "OVMF_CODE" in word and "readonly=on" in word]
 
 
+def test_an_emulated_processor_lacks_the_instruction_that_qemu_7_gets_wrong():
+    argv = Machine(architecture="amd64").argv(Path("/x"), DISK, SEED)
+    assert argv[argv.index("-cpu") + 1] == "qemu64,cx16=off"
+
+
 def test_bios_has_no_firmware_files_and_kvm_is_the_host_s_processor() -> None:
     argv = Machine(architecture="amd64", is_bios=True, is_emulated=False).argv(Path("/x"), DISK, SEED)
     assert not [word for word in argv if "pflash" in word]
