@@ -151,6 +151,13 @@ def assert_containers_find(host: Guest, options: str, known: dict[str, str]) -> 
     assert host.output(f'docker run --rm {options} {GLIBC} sh -c "{lines}"').split() == list(known.values()), "glibc"
 
 
+def wait_for_decision(host, owner):
+    """Wait for the repair of resolv.conf, which a DHCP client writes at each renewal of its lease."""
+    host.wait_until(
+        lambda: owner.decision in host.output("/usr/lib/consul-docker-host/resolver path"), 60, what=owner.decision
+    )
+
+
 def milliseconds(host: Guest, lan: Lan, question: str) -> int:
     """Return how long the guest takes to find an outside name that nobody has asked for before."""
     name = f"fresh-{next(_numbers)}.example"
@@ -164,7 +171,7 @@ def test_host_and_containers_find_all_names(host: Guest, owner: Owner, before: s
     configure(host, ROLE="server", BOOTSTRAP_EXPECT="1", OPEN_GOSSIP="yes")
     wait_for_leader(host)
     assert_all_resolve(host)
-    assert owner.decision in host.output("/usr/lib/consul-docker-host/resolver path")
+    wait_for_decision(host, owner)
     assert host.failed_units() == ""
 
 
@@ -220,7 +227,7 @@ def test_a_reboot_changes_nothing(host: Guest, owner: Owner) -> None:
     wait_for_leader(host)
     host.wait_until("docker version", 60)
     assert_all_resolve(host)
-    assert owner.decision in host.output("/usr/lib/consul-docker-host/resolver path")
+    wait_for_decision(host, owner)
     assert host.failed_units() == ""
 
 
