@@ -37,6 +37,8 @@ COMMON = (
     " -device virtio-serial-pci -chardev socket,id=agent,path=agent,server=on,wait=off"
     " -device virtserialport,chardev=agent,name=org.qemu.guest_agent.0"
 )
+WAIT_FOR_BOOT = """cloud-init status --wait
+systemctl is-system-running --wait || { systemctl status --full --state=failed; exit 1; }"""
 
 
 def mac_text(number):
@@ -130,12 +132,12 @@ class Guest:
         raise ConnectionError("QEMU has ended")
 
     def wait_for_boot(self, seconds=600):
-        """Wait until the agent answers, and then until the boot has ended."""
+        """Wait until the agent answers, and then until the boot has ended. Fail with the log of units that failed."""
         deadline = time.monotonic() + scaled(seconds)
         while time.monotonic() < deadline and self.handle.poll() is None:
             with contextlib.suppress(OSError):
                 self.ask("guest-ping", seconds=5)
-                self.run("cloud-init status --wait; systemctl is-system-running --wait; :", seconds=seconds)
+                self.run(WAIT_FOR_BOOT, seconds=seconds)
                 return
             time.sleep(1)
         raise AssertionError(f"no guest agent answers\n{text_of(self.folder / 'qemu.log')}\n{self.console()[-4000:]}")
