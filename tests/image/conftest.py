@@ -1,6 +1,5 @@
 """Options and fixtures of the image scenarios."""
 
-import os
 import shutil
 from pathlib import Path
 
@@ -24,14 +23,6 @@ TOOLS = "tools:latest"
 def pytest_addoption(parser: pytest.Parser) -> None:
     group = parser.getgroup("image", "disk images (tests/image)")
     group.addoption("--suite", default="trixie", metavar="NAME", help="the suite that the images are made of")
-
-
-@pytest.fixture(scope="session", autouse=True)
-def _own_cores():
-    """Keep each worker on its share of the cores, by which an emulated machine gets its number of processors."""
-    number, count = os.environ.get("PYTEST_XDIST_WORKER", "gw0"), os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1")
-    cores = sorted(os.sched_getaffinity(0))
-    os.sched_setaffinity(0, cores[int(number.removeprefix("gw")) :: int(count)] or cores)
 
 
 @pytest.fixture(scope="session")

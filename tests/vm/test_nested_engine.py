@@ -14,7 +14,6 @@ from consul_docker_host.core.workspace import ROOT
 from consul_docker_host.testbed.speed import VARIABLE, scaled
 from tests.support import machines
 from tests.support.machines.disk import changed_disk
-from tests.support.machines.guest import ONE_PROCESSOR
 from tests.support.machines.hosts import TOOLS, TOOLS_TAR, Uplink, ifupdown
 from tests.support.programs.pythons import NEWEST, PYTHON, unpack
 
@@ -50,7 +49,7 @@ def runner(lab):
     more = Uplink(files={**code(), "/etc/docker/daemon.json": json.dumps(WITHOUT_NETWORK)})
     plan = lab.plan("runner", 1, distribution="debian-13", uplink=ifupdown(1), has_package=False, more=more)
     disk = changed_disk(plan.disk, "python", [NEWEST, PYTHON], unpack)
-    guest = lab.guest(replace(plan, disk=disk, accelerator=ONE_PROCESSOR, kernel_arguments=LEAN))
+    guest = lab.guest(replace(plan, disk=disk, kernel_arguments=LEAN))
     guest.wait_for_boot()
     assert guest.service("docker").is_active, guest.report()
     assert guest.output("stat --file-system --format %T /sys/fs/cgroup") == "cgroup2fs"

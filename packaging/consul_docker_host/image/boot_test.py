@@ -64,14 +64,15 @@ class Machine:
     def argv(self, folder: Path, disk: Path, seed: Path) -> list[str]:
         """Return QEMU's command; ``disk`` (qcow2) is written to, ``seed`` has the data of the first boot."""
         program, machine_type, code, _ = EMULATORS[self.architecture]
-        accelerator = ("tcg,thread=multi", AMD64_CPU if self.architecture == "amd64" else "cortex-a72")
-        if not self.is_emulated:
-            accelerator = ("kvm", "host")
+        if self.is_emulated:
+            # In QEMU 7.2, a second processor can run old code after the first has patched it, and Linux then panics.
+            accelerator, model, processors = "tcg", AMD64_CPU if self.architecture == "amd64" else "cortex-a72", 1
+        else:
+            # Two processors that share one core spend their time waiting for each other.
+            accelerator, model, processors = "kvm", "host", min(2, len(os.sched_getaffinity(0)))
         # In an empty network of its own the guest has an address, a router and a name server, but reaches nothing else.
         argv = ["setpriv", "--pdeathsig", "KILL", "unshare", "--net", "--"]
-        argv += [program, "-machine", machine_type, "-accel", accelerator[0]]
-        # Two processors that share one core spend their time waiting for each other.
-        argv += ["-cpu", accelerator[1], "-smp", str(min(2, len(os.sched_getaffinity(0))))]
+        argv += [program, "-machine", machine_type, "-accel", accelerator, "-cpu", model, "-smp", str(processors)]
         argv += ["-m", str(self.memory_mib), "-nodefaults", "-display", "none"]
         if self.is_emulated:
             argv += ["-smbios", FIXED_ADDRESSES]

@@ -16,7 +16,7 @@ from consul_docker_host.testbed.images import APT_OPTIONS, MMDEBSTRAP_SECONDS
 from tests.support.first_boot.archives import Archives
 from tests.support.first_boot.seed import seed, trusting
 from tests.support.machines.disk import BOOT_HOOKS, CACHE_SECTION, LEFT_OUT, UNPACK, Disk, write_image
-from tests.support.machines.guest import ONE_PROCESSOR, Plan
+from tests.support.machines.guest import Plan
 
 SCRIPTS = ("local_archive.sh", "cloud_image.sh")
 HERE = Path(__file__).parent
@@ -92,4 +92,4 @@ def cloud_plan(name: str, number: int, disk: Disk, archives: Archives, user_data
         # The containers have resolved's stub; here programs query the servers of the links themselves.
         "/etc/resolv.conf": "/run/systemd/resolve/resolv.conf",
     }
-    return Plan(name=name, number=number, disk=disk, files=files, links=links, memory="2048", accelerator=ONE_PROCESSOR)
+    return Plan(name=name, number=number, disk=disk, files=files, links=links, memory="2048")

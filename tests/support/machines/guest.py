@@ -1,7 +1,6 @@
 """A guest: a QEMU of our own and what tests do with it. Every wait ends, and no guest outlives its block."""
 
 import contextlib
-import os
 import re
 import subprocess
 import sys
@@ -29,15 +28,10 @@ PROGRAM = "qemu-system-x86_64"
 OVERLAY, IDENTITY, CONSOLE = "disk.qcow2", "identity.tar", "console.log"
 KVM = ("-accel", "kvm", "-cpu", "host", "-smp", "1")
 # Wide registers, and the kernel's detours around leaks, make an emulated processor slower.
-TWO_PROCESSORS = ("-accel", "tcg,thread=multi", "-cpu", AMD64_CPU, "-smp", "2")
-# On a busy machine two emulated processors spend much of their time waiting for each other.
-ONE_PROCESSOR = KVM if has_kvm() else ("-accel", "tcg,thread=single", "-cpu", AMD64_CPU, "-smp", "1")
-CORES = len(os.sched_getaffinity(0)) / int(os.environ.get("PYTEST_XDIST_WORKER_COUNT", "1"))
-ACCELERATOR = TWO_PROCESSORS if CORES > 1 and not has_kvm() else ONE_PROCESSOR
+ACCELERATOR = KVM if has_kvm() else ("-accel", "tcg,thread=single", "-cpu", AMD64_CPU, "-smp", "1")
 # The guest's clock counts instructions, a nanosecond each. So a figure hardly depends on this machine's load, and lacks
 # the translation of code that runs once, which takes an emulator most of a boot and a processor nothing. While nothing
 # runs, the clock is this machine's: https://www.qemu.org/docs/master/devel/tcg-icount.html
-# Linux does not start a second processor in this mode.
 COUNTED = ("-accel", "tcg,thread=single", "-icount", "shift=0,sleep=on", "-cpu", AMD64_CPU, "-smp", "1")
 KERNEL_ARGUMENTS = (
     "root=/dev/vda rw console=ttyS0 net.ifnames=0 panic=30 quiet systemd.show_status=true mitigations=off"

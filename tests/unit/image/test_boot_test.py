@@ -38,10 +38,13 @@ def test_bios_has_no_firmware_files_and_kvm_is_the_host_s_processor() -> None:
     assert "-smbios" not in argv
 
 
-@pytest.mark.parametrize(("cores", "processors"), [(1, "1"), (2, "2"), (16, "2")])
-def test_a_machine_has_no_more_processors_than_there_are_cores(monkeypatch, cores, processors):
+@pytest.mark.parametrize(
+    ("architecture", "is_emulated", "cores", "processors"),
+    [("amd64", True, 16, "1"), ("arm64", True, 16, "1"), ("amd64", False, 1, "1"), ("amd64", False, 16, "2")],
+)
+def test_only_kvm_gets_a_second_processor(monkeypatch, architecture, is_emulated, cores, processors):
     monkeypatch.setattr("os.sched_getaffinity", lambda _: set(range(cores)))
-    argv = Machine(architecture="amd64").argv(Path("/x"), DISK, SEED)
+    argv = Machine(architecture=architecture, is_emulated=is_emulated).argv(Path("/x"), DISK, SEED)
     assert argv[argv.index("-smp") + 1] == processors
 
 
