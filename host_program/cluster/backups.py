@@ -42,7 +42,7 @@ def main(host: Host, arguments: list[str]) -> int:
     if not host.values["BACKUP_DIR"] or not snapshot.is_server(host) or store.is_forming(host):
         return 0
     if not wait_until(lambda: snapshot.has_leader(host), LEADER_SECONDS):
-        raise Failure(f"no backup is made, because the cluster has no leader; see {PROGRAM} check")
+        raise Failure(f"no backup is made, because the cluster has no leader; see {PROGRAM} check", os.EX_TEMPFAIL)
     directory = host.path(host.values["BACKUP_DIR"])
     with store.exclusive(host, "backup") as current:
         path = new_path(directory)

@@ -15,6 +15,7 @@ pytestmark = [pytest.mark.runs_on("debian-13"), pytest.mark.sequence]
 
 PAGE = ROOT / "docs/operate/monitoring.md"
 METRICS = "/var/lib/prometheus/node-exporter/consul-docker-host.prom"
+BACKUPS = f"/var/backups/{NAME}"
 CRASH = "systemctl kill --signal=KILL consul; systemctl stop consul"
 SECONDS = 90
 DAY = 86400
@@ -156,7 +157,7 @@ def test_check_reports_a_failed_backup(hosts):
     two.wait_until(f"! systemctl is-active {NAME}-backup.service | grep -qx activating", 60)
     two.run(line["remedy"].rpartition("then: ")[2], seconds=SECONDS)
     assert findings(two) == []
-    assert f"\nbackup       the newest in /var/backups/{NAME} is 0 h old\n" in two.output([NAME, "status"])
+    assert f"\nbackup       the newest in {BACKUPS} is 0 h old\n" in two.output([NAME, "status"])
 
 
 def test_a_follower_saves_its_own_current_data(hosts):
@@ -178,9 +179,6 @@ def test_a_failed_server_is_a_warning_everywhere(hosts):
 
 def test_a_lost_quorum_is_broken_everywhere(hosts):
     one, two, _, client = hosts
-    # The first backup is due five minutes after the start. On a slow machine that is now, and it would fail.
-    for server in (one, two):
-        server.run(f"systemctl stop {NAME}-backup.timer {NAME}-backup.service")
     two.run(CRASH)
     for host in (one, client):
         line = fault(host, "joined", "no quorum: a leader needs 2 servers; 1 of 3 alive")
@@ -203,8 +201,12 @@ def test_starting_the_servers_restores_the_quorum(hosts):
     one.run("systemctl start consul")
     assert fault(one, "joined", "no quorum")["state"] == "starting"
     assert not re.search("refuses|policy", str(findings(one)))
+    # After a power cut, a backup can be due before the other servers are back.
+    one.run(f"systemctl stop {NAME}-backup.timer; rm -rf {BACKUPS}; systemctl start --no-block {NAME}-backup.service")
+    one.wait_until(f"journalctl --unit {NAME}-backup.service | grep 'the cluster has no leader'", SECONDS)
     two.run("systemctl start consul")
     fault(client, "servers", "2 of 3 alive")
+    one.wait_until(f"ls {BACKUPS}/*.tar.gz", SECONDS)
 
 
 def test_a_server_that_is_gone_is_removed(hosts):
