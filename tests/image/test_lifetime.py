@@ -55,6 +55,8 @@ SECURE_BOOT = "od -An -j4 -tu1 /sys/firmware/efi/efivars/SecureBoot-*"
 # AppArmor compiles all its profiles for a new kernel. Beside that, an emulated udev can need more than systemd's 90 s
 # to report the EFI partition and the serial port.
 WAIT_FOR_DEVICES = "[Manager]\nDefaultDeviceTimeoutSec=900\n"
+# The next kernel's scheduler sets a timer for each slice. Emulated, those interrupts take about half of the processor.
+COARSE_TIMERS = 'GRUB_CMDLINE_LINUX="$GRUB_CMDLINE_LINUX highres=off"\n'
 BOTH = pytest.mark.parametrize("name", ["wizard", "secure"])
 
 
@@ -186,6 +188,7 @@ def upgraded(site):
 
     def upgrade(guest):
         guest.mount_cd(upgrades, "upgrades")
+        guest.run("cat >/etc/default/grub.d/emulated.cfg", stdin=COARSE_TIMERS)
         output = guest.run("DEBIAN_FRONTEND=noninteractive apt-get install --yes /mnt/*.deb", seconds=1500)
         guest.run("install -D -m 644 /dev/stdin /etc/systemd/system.conf.d/emulated.conf", stdin=WAIT_FOR_DEVICES)
         guest.shut_down()
