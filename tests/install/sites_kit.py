@@ -18,6 +18,7 @@ from tests.support.sites import SEARCH, Site, Stage, Trial, Way
 
 PROGRAMS = "/usr/local/lib"
 AWAY = "/run/away"
+FORWARDED = f"/run/{NAME}/forwarded"
 PLACES = ("host", "bridge", "network")
 WAYS = [
     *(Way(place, client) for place in PLACES for client in look_up.CLIENTS),
@@ -77,7 +78,8 @@ systemd-run --quiet --unit=site -p NetworkNamespacePath=/run/netns/site -p Stand
         # The package pauses if it seems to fight with another program for resolv.conf.
         self.host.run(f"rm -f /run/{NAME}/fixed; {self._write_servers(stage, options)}")
         if self.has_package:
-            listed = f"grep -qF {stage.addresses[-1]} /run/{NAME}/forwarded || ! test -e /run/{NAME}/forwarded"
+            # While dnsmasq restarts, resolvconf gives it no server. Then the first line alone says where they are.
+            listed = f"grep -qF {stage.addresses[-1]} {FORWARDED} || ! tail -n +2 {FORWARDED} | grep -q ."
             self.host.wait_until(f"sleep 0.3; {{ {listed}; }} && {IS_SETTLED}", 30)
         self.host.run("docker restart bridge network", seconds=60)
 

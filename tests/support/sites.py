@@ -119,6 +119,9 @@ def find_faults(site, control, own):
         # Where the control gives up, the answer that it has waited for is right too.
         if site.manager == "resolved" or (FAILED in wanted and limit >= 1):
             wanted |= _list_late_answers(site, way)
+        # Docker's resolver gives up after 4 s, and resolved has needed longer than that on the control too.
+        if site.manager == "resolved" and way.place == "network" and min(seconds, references[0][1]) >= 4:
+            wanted.add(FAILED)
         if result not in wanted and not _fails_by_itself(site, way, result, usual, usual_seconds):
             yield f"{way}: {result} in place of {' or '.join(sorted(wanted))}"
         # After an error or no answer, a program goes on to the other lines of resolv.conf, and waits there for a
