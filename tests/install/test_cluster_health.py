@@ -7,6 +7,7 @@ import time
 import pytest
 
 from consul_docker_host.core.workspace import ROOT
+from tests.install.runbook_kit import BACKUPS
 from tests.support.documented import block_with
 from tests.support.members import DIRECTORY, findings, form, fresh_hosts, voters
 from tests.support.packages import NAME
@@ -15,7 +16,6 @@ pytestmark = [pytest.mark.runs_on("debian-13"), pytest.mark.sequence]
 
 PAGE = ROOT / "docs/operate/monitoring.md"
 METRICS = "/var/lib/prometheus/node-exporter/consul-docker-host.prom"
-BACKUPS = f"/var/backups/{NAME}"
 CRASH = "systemctl kill --signal=KILL consul; systemctl stop consul"
 SECONDS = 90
 DAY = 86400
