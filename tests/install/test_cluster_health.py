@@ -146,6 +146,19 @@ def test_check_reports_a_replaced_consul_binary(hosts):
     assert line["text"].endswith("although its program was replaced")
 
 
+def test_a_backup_that_hangs_stays_failed(hosts):
+    three, unit = hosts[2], f"{NAME}-backup.service"
+    drop_ins = f"/run/systemd/system/{unit}.d"
+    three.run([NAME, "set", "BACKUP_COMMAND=sleep 600"], seconds=SECONDS)
+    three.run(f"mkdir {drop_ins}; printf '[Service]\\nTimeoutStartSec=5\\n' >{drop_ins}/short.conf")
+    three.run(f"systemctl stop {unit}; systemctl daemon-reload; systemctl start --no-block {unit}")
+    three.wait_until(f"systemctl show --property=Result {unit} | grep -x Result=timeout", SECONDS)
+    state = three.output(f"systemctl show --value --property=SubState {unit}").strip()
+    three.run([NAME, "unset", "BACKUP_COMMAND"], seconds=SECONDS)
+    three.run(f"systemctl stop {unit}; rm -r {drop_ins}; systemctl daemon-reload; systemctl start {unit}")
+    assert state == "failed"
+
+
 def test_check_reports_a_failed_backup(hosts):
     two = hosts[1]
     two.run([NAME, "set", "BACKUP_COMMAND=exit 7"], seconds=SECONDS)
