@@ -217,7 +217,9 @@ def test_a_cluster_without_acls_is_backed_up_recovered_and_restored(hosts):
     first.wait_until(lambda: not has_leader(first), 60)
     run(first, "recover --yes")
     assert has_keys(first)
-    assert "This is the last server" in refusal(first, "leave")
+    # Until gossip has noticed the death, the leader takes the dead server for a new one, and `leave` asks to wait.
+    client.wait_until(lambda: f"{second.address()}:" not in client.output("consul members -status=alive"), 60)
+    first.wait_until(lambda: "This is the last server" in refusal(first, "leave"), 60)
     copy_backup(first, heir)
     run(first, "leave --yes")
     assert is_idle(first)
