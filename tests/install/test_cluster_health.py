@@ -7,7 +7,7 @@ import time
 import pytest
 
 from consul_docker_host.core.workspace import ROOT
-from tests.install.runbook_kit import BACKUPS
+from tests.install.runbook_kit import BACKUPS, UNIT
 from tests.support.documented import block_with
 from tests.support.members import DIRECTORY, findings, form, fresh_hosts, voters
 from tests.support.packages import NAME
@@ -147,27 +147,27 @@ def test_check_reports_a_replaced_consul_binary(hosts):
 
 
 def test_a_backup_that_hangs_stays_failed(hosts):
-    three, unit = hosts[2], f"{NAME}-backup.service"
-    drop_ins = f"/run/systemd/system/{unit}.d"
+    three = hosts[2]
+    drop_ins = f"/run/systemd/system/{UNIT}.d"
     three.run([NAME, "set", "BACKUP_COMMAND=sleep 600"], seconds=SECONDS)
     three.run(f"mkdir {drop_ins}; printf '[Service]\\nTimeoutStartSec=5\\n' >{drop_ins}/short.conf")
-    three.run(f"systemctl stop {unit}; systemctl daemon-reload; systemctl start --no-block {unit}")
-    three.wait_until(f"systemctl show --property=Result {unit} | grep -x Result=timeout", SECONDS)
-    state = three.output(f"systemctl show --value --property=SubState {unit}").strip()
+    three.run(f"systemctl stop {UNIT}; systemctl daemon-reload; systemctl start --no-block {UNIT}")
+    three.wait_until(f"systemctl show --property=Result {UNIT} | grep -x Result=timeout", SECONDS)
+    state = three.output(f"systemctl show --value --property=SubState {UNIT}").strip()
     three.run([NAME, "unset", "BACKUP_COMMAND"], seconds=SECONDS)
-    three.run(f"systemctl stop {unit}; rm -r {drop_ins}; systemctl daemon-reload; systemctl start {unit}")
+    three.run(f"systemctl stop {UNIT}; rm -r {drop_ins}; systemctl daemon-reload; systemctl start {UNIT}")
     assert state == "failed"
 
 
 def test_check_reports_a_failed_backup(hosts):
     two = hosts[1]
     two.run([NAME, "set", "BACKUP_COMMAND=exit 7"], seconds=SECONDS)
-    two.run(f"systemctl start {NAME}-backup.service", check=False)
+    two.run(f"systemctl start {UNIT}", check=False)
     line = fault(two, "backup", "the last backup failed: ")
     assert "BACKUP_COMMAND" in line["text"]
     two.run([NAME, "unset", "BACKUP_COMMAND"], seconds=SECONDS)
     # The timer may have started a run with the former command, whose result a start would share.
-    two.wait_until(f"! systemctl is-active {NAME}-backup.service | grep -qx activating", 60)
+    two.wait_until(f"! systemctl is-active {UNIT} | grep -qx activating", 60)
     two.run(line["remedy"].rpartition("then: ")[2], seconds=SECONDS)
     assert findings(two) == []
     assert f"\nbackup       the newest in {BACKUPS} is 0 h old\n" in two.output([NAME, "status"])
@@ -215,8 +215,8 @@ def test_starting_the_servers_restores_the_quorum(hosts):
     assert fault(one, "joined", "no quorum")["state"] == "starting"
     assert not re.search("refuses|policy", str(findings(one)))
     # After a power cut, a backup can be due before the other servers are back.
-    one.run(f"systemctl stop {NAME}-backup.timer; rm -rf {BACKUPS}; systemctl start --no-block {NAME}-backup.service")
-    one.wait_until(f"journalctl --unit {NAME}-backup.service | grep 'the cluster has no leader'", SECONDS)
+    one.run(f"systemctl stop {NAME}-backup.timer; rm -rf {BACKUPS}; systemctl start --no-block {UNIT}")
+    one.wait_until(f"journalctl --unit {UNIT} | grep 'the cluster has no leader'", SECONDS)
     two.run("systemctl start consul")
     fault(client, "servers", "2 of 3 alive")
     one.wait_until(f"ls {BACKUPS}/*.tar.gz", SECONDS)
