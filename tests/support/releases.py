@@ -12,7 +12,7 @@ from consul_docker_host.testbed.tools import LAST_RELEASE
 from tests.support.needs import need
 from tools.release.version import current_version
 
-LAST_VERSION = "0.8.0"
+LAST_VERSION = "0.9.0"
 # Its README.md describes each file.
 STORED = ROOT / "tests/released/packages"
 OLDEST_VERSION = "0.1.0"

@@ -8,7 +8,7 @@ import pytest
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT
 
-RECORD = ROOT / "tests/released/surface-0.8.0.toml"
+RECORD = ROOT / "tests/released/surface-0.9.0.toml"
 
 
 def names_in(text):

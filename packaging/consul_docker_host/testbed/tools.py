@@ -34,7 +34,7 @@ REMEDIES = {
     "history": "git fetch --unshallow, or use a full clone of the original project; in GitHub Actions: fetch-depth: 0",
 }
 # The commit of the last release. Tests of upgrades build it, and need no earlier commit.
-LAST_RELEASE = "73a5c0e0"
+LAST_RELEASE = "18bb9b71"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
