@@ -7,8 +7,10 @@ until the next boot, but an upgrade finds them too. Shell scripts and units test
 from __future__ import annotations
 
 import contextlib
+import json
 import os
 from collections.abc import Callable
+from typing import Any
 
 from host_program.system.files import SUFFIX, Prefixed, matching, read_text
 
@@ -30,6 +32,13 @@ class StateFile(str):
     def read(self, host: Prefixed) -> str:
         """Return its text; empty if it is missing."""
         return read_text(host.path(self))
+
+    def read_object(self, host: Prefixed) -> dict[str, Any]:
+        """Return its JSON object; empty if it is missing or damaged."""
+        try:
+            return dict(json.loads(self.read(host)))
+        except (ValueError, TypeError):
+            return {}
 
     def remove(self, host: Prefixed) -> None:
         """Remove it if it exists."""
@@ -192,6 +201,12 @@ REGISTRATOR_MISSED = _runtime("registrator-missed", "containers")  # what Regist
 REGISTRAR_METRICS = _runtime("registrar.prom", "containers")
 REGISTRAR_STOPPING = _runtime("registrar-stopping.json", "containers")  # containers that were asked to stop
 CONTAINER_SIGNAL = _named(_runtime("signals", "containers"), "")  # by ID: the last signal of `docker kill`, such as HUP
+STORAGE_MARKS = _named(STATE, ".storage")  # by application: the storage from which it has served last
+REPLACED = _stored("replaced.json", "containers")  # the hosts with outdated data, as Consul has last named them
+DATA_ACCEPTED = _named(STATE, ".accepted")  # by application: the number of the replacement that was overruled
+# The deploy writes these two.
+DATA_ID = StateFile(f"{STATE}-data-id")  # tells this host from its replacement
+DEPLOY_RECORD = StateFile(f"{STATE}-releases/revision.json")  # pyinfra_deploy/record/revision.py
 
 # Applications.
 APPLICATIONS_RUN = _runtime("applications", "applications")

@@ -8,6 +8,7 @@ from typing import NamedTuple
 
 from host_program.applications.compose import Config
 from host_program.applications.project import Application
+from host_program.containers.data_paths import is_below as is_below  # noqa: PLC0414 - exported
 
 
 class Mount(NamedTuple):
@@ -27,11 +28,6 @@ def as_run(application: Application, preview: str, config: Config) -> Config:
     directory = json.dumps(application.host.path(application.directory))[:-1]
     text = re.sub(f'{re.escape(json.dumps(preview)[:-1])}(?=[/"])', lambda _: directory, json.dumps(config))
     return dict(json.loads(text.replace("$$", "$")))
-
-
-def is_below(path: str, top: str) -> bool:
-    """Return whether a path is ``top`` itself, or lies in it."""
-    return f"{path}/".startswith(f"{top.rstrip('/')}/")
 
 
 def of_project(config: Config) -> list[Mount]:

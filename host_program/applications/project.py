@@ -4,16 +4,17 @@ from __future__ import annotations
 
 import json
 import os
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from host_program import state
 from host_program.settings import Host, Problem
+from host_program.settings.shipped import SHIPPED as SHIPPED  # noqa: PLC0414 - exported
+from host_program.settings.shipped import read_index as read_index  # noqa: PLC0414 - exported
 from host_program.state import StateFile
 from host_program.system.files import matching, read_bytes, read_text, replace_file
 from host_program.system.output import PROGRAM
 
 KEY = "APPLICATIONS"
-SHIPPED = f"/usr/share/{PROGRAM}/applications"
 SECRETS = f"/etc/{PROGRAM}/applications"
 # The files that the package may have beside an application's directory, in addition to NAME.files: the patterns of
 # its data, its variables, its env files outside that directory, and the package's version if it always pulls an image.
@@ -107,6 +108,11 @@ class Application(NamedTuple):
     def accept_empty_storage(self) -> None:
         """Let the package's present version start without its former data, at the next `apply`."""
         self.write(self.may_start_empty, self.fingerprint())
+        self.accept_present_storage()
+
+    def accept_present_storage(self) -> None:
+        """Forget the storage from which it has served, and let the next `apply` run its unit."""
+        state.STORAGE_MARKS(self.name).remove(self.host)
         self.requested.remove(self.host)
 
     def write(self, path: StateFile, text: str) -> None:
@@ -147,14 +153,6 @@ def in_order(host: Host, names: list[str]) -> list[str]:
     """Return the names in the order of the package's cdh.toml, after those that the package lacks."""
     listed = list(read_index(host))
     return sorted(names, key=lambda name: listed.index(name) if name in listed else -1)
-
-
-def read_index(host: Host) -> dict[str, dict[str, Any]]:
-    """Return what the build has found out about each application, by its name."""
-    try:
-        return {each["name"]: each for each in json.loads(read_text(host.path(f"{SHIPPED}/index.json")))}
-    except (ValueError, TypeError, KeyError):
-        return {}
 
 
 def started(host: Host) -> list[str]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from host_program.applications.project import KEY, Application, in_order, key_problem, read_index, shipped, started
+from host_program.containers.data_paths import DISPOSABLE
 from host_program.settings import SET, Host
 
 if TYPE_CHECKING:
@@ -83,4 +84,19 @@ def refuse_first_data(application: Application, containers: list[Container], wan
         raise compose.StartError(
             f"the new version keeps data in {', '.join(data)}, and no setting names it for this host",
             f"take it off the other hosts, and on the one that is to have the data: {start_command(host)}",
+        )
+
+
+def refuse_image_volumes(application: Application, containers: list[Container], volumes: list[str]) -> None:
+    """Raise StartError if only an image shows that an application keeps data, and this host is not chosen for it."""
+    from host_program.applications import compose, own_data, storage  # noqa: PLC0415 - `check` needs none of them
+
+    host = application.host
+    if not (volumes and is_unset(host)) or read_index(host).get(application.name, {}).get("data_per_host"):
+        return
+    if not (storage.of_application(application, containers) or own_data.has_own_data(application)):
+        raise compose.StartError(
+            f"an image declares a volume ({', '.join(volumes)}), and no setting names the application for this host",
+            f"list that path below volumes in the Compose file, or in the label {DISPOSABLE} if its files may be lost;"
+            f" to keep the data on this host: {start_command(host)}",
         )

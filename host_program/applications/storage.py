@@ -3,24 +3,19 @@
 from __future__ import annotations
 
 import os
-import re
 from typing import Any
 
 from host_program.applications import compose, memory, serving
+from host_program.applications.compose import Config
 from host_program.applications.mounts import Mount
 from host_program.applications.project import Application, read_list
 from host_program.applications.serving import Container
 from host_program.applications.stored_data import digest_of, files_below
+from host_program.containers.data_paths import ANONYMOUS as ANONYMOUS  # noqa: PLC0414 - exported
+from host_program.containers.data_paths import NO_DATA, is_disposable
+from host_program.containers.data_paths import name_of as name_of  # noqa: PLC0414 - exported
+from host_program.containers.data_paths import source_of as source_of  # noqa: PLC0414 - exported
 from host_program.containers.registrar import engine, held
-
-ANONYMOUS = re.compile("[0-9a-f]{64}")
-# The build does not count these as data either.
-NO_DATA = re.compile(r"/(dev|proc|sys|run|var/run)(/.*)?|/etc/(localtime|timezone)|.*\.sock(et)?")
-
-
-def source_of(mount: dict[str, Any]) -> str:
-    """Return the volume or the path of a mount that Docker describes."""
-    return str(mount.get("Name") or mount.get("Source"))
 
 
 def may_be_data(application: Application, source: str) -> bool:
@@ -57,6 +52,17 @@ def declared_by(application: Application, image: str) -> set[str]:
     return {target.rstrip("/") for target in (described.get("Config") or {}).get("Volumes") or ()}
 
 
+def find_image_volumes(application: Application, services: Config, images: dict[str, str]) -> list[str]:
+    """Return where services keep data in a volume that only their image declares, each as SERVICE:PATH."""
+    found = []
+    for name, service in services.items():
+        mounted = {each["target"] for each in service.get("volumes") or ()}
+        mounted |= {each.partition(":")[0] for each in service.get("tmpfs") or ()}
+        targets = declared_by(application, images[service["image"]]) - {each.rstrip("/") for each in mounted}
+        found += [f"{name}:{each}" for each in sorted(targets) if not is_disposable(service.get("labels") or {}, each)]
+    return found
+
+
 def directory_of(volume: dict[str, Any]) -> str:
     """Return the directory with a volume's files; empty if a driver or a server provides them."""
     options = volume.get("Options") or {}
@@ -78,8 +84,3 @@ def holds_data(application: Application, source: str, below: str = "") -> bool:
     names = {name for name, _ in shipped}
     files = ((os.path.basename(path), path) for path in files_below(source + below) if os.path.isfile(path))
     return any(name != ".env" and (name not in names or (name, digest_of(path)) not in shipped) for name, path in files)
-
-
-def name_of(source: str) -> str:
-    """Return what messages call a volume or a path."""
-    return source if source.startswith("/") else f"the volume {source}"

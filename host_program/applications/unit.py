@@ -9,6 +9,7 @@ import time
 import traceback
 from collections.abc import Iterator
 
+from host_program import state
 from host_program.applications import (
     closing,
     compose,
@@ -163,6 +164,7 @@ def _remove(application: Application) -> None:
         application.error.remove(application.host)
         _end(application, "down")
         os.unlink(application.host.path(application.started))
+        state.STORAGE_MARKS(application.name).remove(application.host)
         closing.record(application, None)
         variables.remove_copy(application.host.path(application.directory))
         say(f"{application.name} is removed; its volumes and {application.directory} stay")

@@ -28,7 +28,7 @@ from host_program.applications import (
 from host_program.applications.compose import StartError
 from host_program.applications.copy_plan import CopyPlan
 from host_program.applications.project import Application, Difference, Record, Service
-from host_program.containers.registrar import held
+from host_program.containers.registrar import data_guard, held, replacement, storage_marks
 from host_program.system.output import say
 
 
@@ -59,11 +59,11 @@ class Update:
         self._wait_for_earlier_applications(announce)
         plan = self._plan_copy()
         self._look_at_containers()
+        disturbed = self._choose_labels(plan)
         self._refuse_first_data()
         successor = empty_storage.Successor(self.application, self.as_run, self._images, self._containers)
         losses = self._refuse_empty_storage(successor)
         self._refuse_shared_storage(successor)
-        disturbed = self._choose_labels(plan)
         staging.stage(self.application, plan)
         self._note_what_is_left_behind(successor, losses)
         # From here on, the former version may stop serving.
@@ -83,6 +83,7 @@ class Update:
             self._note_storage()
             self._note_other_definitions()
         self._note_awaited_jobs()
+        self._refuse_other_data()
 
     def finish(self) -> None:
         """Record the jobs that have ended, and remove old images."""
@@ -110,6 +111,9 @@ class Update:
 
     def _refuse_first_data(self) -> None:
         selection.refuse_first_data(self.application, self._containers, self.mounts)
+        lasting = {name: each for name, each in self.as_run["services"].items() if not self.services[name].is_job}
+        volumes = storage.find_image_volumes(self.application, lasting, self._images)
+        selection.refuse_image_volumes(self.application, self._containers, volumes)
 
     def _refuse_empty_storage(self, successor: empty_storage.Successor) -> list[empty_storage.Loss]:
         """Return the data that the administrator has given up."""
@@ -154,6 +158,10 @@ class Update:
         self.memory.differences = list(dict.fromkeys(found))
 
     def _record(self, fingerprint: str) -> None:
+        host = self.application.host
+        # A setting that starts an application chooses the host, also one that was replaced earlier.
+        if not (self.application.started.exists(host) or selection.is_unset(host)):
+            replacement.accept(host, self.application.name)
         memory.write(self.application, self.memory)
         self.application.write(self.application.started, json.dumps(Record(fingerprint, self.services)))
 
@@ -182,6 +190,13 @@ class Update:
         once = {name for name, each in self.config["services"].items() if each.get("restart") == "no"}
         self.memory.finished_jobs = sorted(compose.awaited_jobs(self.config) | once)
         memory.write(self.application, self.memory)
+
+    def _refuse_other_data(self) -> None:
+        """Fail if the registrar keeps the application out of DNS because of its data."""
+        host, name, containers = self.application.host, self.application.name, serving.containers(self.application)
+        storage_marks.forget_unused(host, name, containers)
+        if objection := data_guard.find_objection(host, name, containers, may_write=True):
+            raise StartError(*objection)
 
     def _note_ended_jobs(self) -> None:
         ended = (each for each in serving.containers(self.application) if each["State"]["Status"] == "exited")

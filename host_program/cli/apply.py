@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+from collections.abc import Callable
 
 from host_program.applications import plan as applications
 from host_program.applications import way_back
@@ -27,17 +28,20 @@ _ONLY_APPLICATIONS = "CONSUL_DOCKER_HOST_ONLY_APPLICATIONS"
 
 
 def main(
-    host: Host, *, render: bool = False, start_empty: str = "", package: bool = False, upgrade: bool = False
+    host: Host,
+    *,
+    render: bool = False,
+    start_empty: str = "",
+    accept_data: str = "",
+    package: bool = False,
+    upgrade: bool = False,
 ) -> int:
     """Apply the settings; return 0, or REPORTED if a setting is wrong or a change has failed."""
     if render and is_chroot(host.root):
         warn("apply --render writes below /run, which is no part of an image; in a chroot, leave out --render")
         return changes.REPORTED
-    if start_empty:
-        if start_empty not in selected(host):
-            warn(f"this host runs no application {start_empty}; it runs {', '.join(selected(host)) or 'none'}")
-            return changes.REPORTED
-        Application(host, start_empty).accept_empty_storage()
+    if not (_accept(host, start_empty, Application.accept_empty_storage) and _accept(host, accept_data, _accept_data)):
+        return changes.REPORTED
     way_back.note(host)
     reconciliation = Reconciliation(
         host,
@@ -67,6 +71,24 @@ def main(
         is_serving = applications.wait(reconciliation.applications, WAIT_SECONDS * timeout_factor())
         is_ok = is_ok and (is_serving or CHECK_FOLLOWS in os.environ)
     return 0 if is_ok and reconciliation.is_ok else changes.REPORTED
+
+
+def _accept(host: Host, name: str, accept: Callable[[Application], None]) -> bool:
+    """Carry out an option that names an application; return False if this host does not run that one."""
+    if name and name not in selected(host):
+        warn(f"this host runs no application {name}; it runs {', '.join(selected(host)) or 'none'}")
+        return False
+    if name:
+        accept(Application(host, name))
+    return True
+
+
+def _accept_data(application: Application) -> None:
+    """Let an application have its name with the data that it has now, and let its unit report whether it serves."""
+    from host_program.containers.registrar import replacement  # noqa: PLC0415 - it is slow to load
+
+    replacement.accept(application.host, application.name)
+    application.accept_present_storage()
 
 
 def _report(reconciliation: Reconciliation) -> None:

@@ -177,10 +177,11 @@ exits with 3; otherwise it exits as apply does. Keys: man 5 consul-docker-host""
         words=(
             Word("--render", "Only write the files below /run"),
             Word("--start-empty", "Let an application start without its former data", "NAME"),
+            Word("--accept-data", "Publish an application with the data that it has now", "NAME"),
         ),
         hidden=("--package", "--upgrade"),
         takes_several=True,
-        usage="[--render | --start-empty NAME]",
+        usage="[--render | --start-empty NAME | --accept-data NAME]",
         details="""
 It returns when a restarted Consul answers again, or after 60 s.
 Docker is never restarted.""",

@@ -37,6 +37,10 @@ FORMER_RULES = {
         {"cc8d393acd6236dd7c7ccba26584794750b5ee557409c6f2bd0a638037d331d7"},
         "it now has operator:read, which Consul 2.1 needs for its feature gates",
     ),
+    "registrator": (
+        {"2d6d353b6feccf72011521c97b926153d9ed9bf821a057aee3682e94fdace053"},
+        "it now has the key in which hosts learn that a deploy has replaced them",
+    ),
     "services": (
         {"9a6beeb39ba2fe85d196cbadcc0e0e63562eaa64d0dff755458d997f6e4e29bc"},
         "it now has node:write, which a host's own checks in /etc/consul.d need",

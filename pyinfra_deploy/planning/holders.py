@@ -55,6 +55,7 @@ def _updated(former: Holding, fleet: Fleet, running: list[str], ids: Mapping[str
     having = [host for host in ids if name in fleet.observed[host].data]
     # An application also runs on the host that it is leaving, and on one that was given up for dead and has booted.
     chosen = [host for host in running if _is_chosen_for(fleet, host, name)]
+    chosen = [host for host in chosen if not _stays_replaced(former, fleet, host)] or chosen
     current = chosen or [host for host in running if ids[host] not in former.outdated]
     if not current and not former.holders:
         current = [host for host in ids if name in fleet.starting(host)] or having
@@ -69,13 +70,32 @@ def _updated(former: Holding, fleet: Fleet, running: list[str], ids: Mapping[str
     # A blank host that --limit leaves out gets no ID, by which its copy could be remembered.
     unnamed = {host for host, seen in fleet.observed.items() if name in seen.data and host not in ids}
     silent = (host for host in fleet.targets if not is_known(fleet, host) or host in unnamed)
+    copied = tuple(each for each in outdated if each not in {*holders.values(), *emptied})[-_OUTDATED:]
+    replaced = dict.fromkeys(_find_replaced(former, holders, ids), former.number + 1) | former.replaced
     update = {
         "holders": holders,
-        "outdated": tuple(each for each in outdated if each not in {*holders.values(), *emptied})[-_OUTDATED:],
+        "outdated": copied,
+        "replaced": {ident: number for ident, number in replaced.items() if ident in copied},
         "unseen": tuple(host for host in silent if _may_be_older(former, host)) if has_stopped else None,
         "is_filled": any(host in having for host in current) if current else former.is_filled,
     }
     return former.model_copy(update=update)
+
+
+def _find_replaced(former: Holding, holders: Mapping[str, str], ids: Mapping[str, str]) -> list[str]:
+    """Return the IDs of the former holders that must leave DNS by themselves.
+
+    One of several hosts that answers keeps its name until its wave, so that enough instances serve.
+    """
+    staying = set(holders.values()).intersection(former.holders.values())
+    awaiting_wave = ids.values() if staying else ()
+    return [each for each in former.holders.values() if each not in {*staying, *awaiting_wave}]
+
+
+def _stays_replaced(holding: Holding, fleet: Fleet, host: str) -> bool:
+    """Return whether a host has returned with outdated data, which nobody has accepted there."""
+    name = holding.application
+    return id_of(fleet, host) in holding.replaced and name in fleet.running(host) & fleet.failing(host)
 
 
 def _is_chosen_for(fleet: Fleet, host: str, name: str) -> bool:

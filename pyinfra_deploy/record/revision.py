@@ -85,6 +85,7 @@ class Holding(Recorded):
     number: int = 0  # counts its changes
     holders: dict[Text, Text] = {}  # by host, the ID of its data; a replacement has the name, but not the ID
     outdated: Texts = ()  # the IDs of the hosts that have a former copy
+    replaced: dict[Text, int] = {}  # those of them that must stay out of DNS, each with the number of that change
     unseen: Texts | None = None  # the hosts that no deploy has seen since it has stopped; None until then
     is_filled: bool = False  # it has run, and its storage was not found empty
 

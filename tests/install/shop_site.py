@@ -13,7 +13,7 @@ import sys
 import time
 from collections.abc import Callable
 from contextlib import ExitStack, contextmanager
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from pathlib import Path
 
 import pytest
@@ -208,7 +208,6 @@ def _running_site(lab, upstream, installer, project, downloads=None):
     password, key = secrets.token_hex(12), new_key(project)
     prepared = ready_with_ssh(lab, installer)
     readers = bare.bare_image(lab.client) if downloads else prepared
-    lab = replace(lab, has_ptrace=True)
     with ExitStack() as stack:
         registry = stack.enter_context(database.running_registry(lab, password))
 

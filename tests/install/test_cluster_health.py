@@ -139,8 +139,7 @@ def test_the_guide_leads_to_the_web_ui(hosts):
 def test_check_reports_a_replaced_consul_binary(hosts):
     client = hosts[3]
     client.run('program=$(readlink -f "$(command -v consul)"); cp -p $program $program.new; mv $program.new $program')
-    # Root has no CAP_SYS_PTRACE in these containers, so only Consul's own user can see which file the agent runs.
-    report = json.loads(client.run([NAME, "check", "--json"], user="consul", check=False).stdout)
+    report = json.loads(client.run([NAME, "check", "--json"], check=False).stdout)
     (line,) = [each for each in report["links"] if each["name"] == "consul"]
     assert (line["state"], line["remedy"]) == ("warn", f"{NAME} apply")
     assert line["text"].endswith("although its program was replaced")

@@ -32,8 +32,13 @@ def release(host: Host, project: str) -> None:
     state.APPLICATION_HELD(project).remove(host)
 
 
+def project_of(container: dict[str, Any]) -> str:
+    """Return a container's Compose project; empty if it has none that can be part of a file's name."""
+    project = read_labels(container).get(PROJECT, "")
+    return project if "/" not in project and project.isprintable() else ""
+
+
 def has(host: Host, container: dict[str, Any]) -> bool:
     """Return whether a container is held back."""
-    labels = read_labels(container)
-    project = labels.get(PROJECT, "/")
-    return "/" not in project and project.isprintable() and labels.get(SERVICE) in services(host, project)
+    project = project_of(container)
+    return bool(project) and read_labels(container).get(SERVICE) in services(host, project)

@@ -12,6 +12,7 @@ from typing import Any, NamedTuple
 from host_program.containers.registrar import UnansweredError, engine, forget, held, metrics, options, signals
 from host_program.containers.registrar.catalogue import Catalogue
 from host_program.containers.registrar.contract import Published, Service, describe, fold
+from host_program.containers.registrar.data_guard import DataGuard
 from host_program.containers.registrar.keys import name_of, read_labels, started_at
 from host_program.containers.registrar.labels import is_for_traefik
 from host_program.containers.registrar.metrics import Metrics
@@ -36,6 +37,7 @@ ADDRESS_SECONDS = 60.0
 PAUSED = Published(reasons=("is paused",))
 STOPPING = Published(reasons=("was asked to stop; if it is to go on, restart it",))
 HELD = Published(reasons=("is being updated, and is published when its application serves",))
+UNCONFIRMED = "keeps data, and is published when a server of Consul has said that this host was not replaced"
 
 
 class Seen(NamedTuple):
@@ -101,6 +103,7 @@ class Registrar:
         self._asked_at = 0.0
         self._stopping = signals.Stopping(host)
         self._readiness = Readiness(self.catalogue)
+        self._data = DataGuard(host, may_write=not is_report)
         # The containers that are routed at the ports of others, with the IDs of those.
         self._owners: dict[str, str] = {}
         # The names of containers that the engine has not described yet, by their IDs.
@@ -146,11 +149,12 @@ class Registrar:
     def waiting(self) -> dict[str, engine.Event]:
         """Return a hint for each container that waits for something of which the engine sends no event."""
         running = {ident for ident, seen in self.seen.items() if seen.published is not PAUSED}
-        return {ident: engine.Event(ident) for ident in (*self._held(), *self._readiness.due(running, FEW))}
+        due = (*self._held(), *self._readiness.due(running, FEW), *self._data.find_due(running))
+        return {ident: engine.Event(ident) for ident in due}
 
     def pause(self) -> float:
         """Return the seconds until `waiting` should be called."""
-        return POLL if self._held() else self._readiness.pause(INTERVAL)
+        return POLL if self._held() else min(self._readiness.pause(INTERVAL), self._data.pause(INTERVAL))
 
     def _held(self) -> list[str]:
         return [ident for ident, seen in self.seen.items() if seen.published is HELD]
@@ -215,6 +219,7 @@ class Registrar:
 
         def note(described: dict[str, dict[str, Any] | None]) -> None:
             waiting.difference_update(described)
+            self._data.observe(filter(None, described.values()))
             for ident, container in described.items():
                 self.unknown.pop(ident, None)
                 if container is None:
@@ -264,6 +269,8 @@ class Registrar:
             published = STOPPING if published.services else Published()
         elif published.services and held.has(self.host, container):
             published = HELD
+        elif published.services and (reason := self._find_reason_to_withhold(container, published)):
+            published = Published(reasons=(reason,))
         if self._publisher.waits_for_port:
             is_restarted = ident in self.seen and self.seen[ident].started != started
             published = self._readiness.review(ident, container, published, peers, is_restarted=is_restarted)
@@ -272,6 +279,15 @@ class Registrar:
         is_running = state.get("Running") and not state.get("Restarting") and not state.get("Paused")
         is_settled = is_running and not is_stopping and ident not in self._owners
         self.seen[ident] = Seen(line if is_settled else "", name_of(container), started, published)
+
+    def _find_reason_to_withhold(self, container: dict[str, Any], published: Published) -> str:
+        """Return why the data of its application keeps a container out of DNS; empty if it does not."""
+        project = held.project_of(container)
+        if objection := self._data.find_objection(project):
+            return "; ".join(objection)
+        # Only a boot empties the agent's list, so a restart of this program takes nothing out of DNS.
+        is_registered = any(map(self.catalogue.has_container_of, published.services))
+        return UNCONFIRMED if self._data.awaits_server(project) and not is_registered else ""
 
     def _owner(self, ident: str, container: dict[str, Any]) -> dict[str, Any] | None:
         """Return the running container whose network it uses, if Traefik is to reach it there."""

@@ -48,7 +48,7 @@ def probe_applications(host: Host, *, is_root: bool) -> tuple[Seen, ...]:
 def _inside(application: Application, seen: Seen) -> Seen:
     # Most hosts have no application.
     from host_program.applications import differences, progress, serving, stopped  # noqa: PLC0415
-    from host_program.containers.registrar import UnansweredError  # noqa: PLC0415
+    from host_program.containers.registrar import UnansweredError, data_guard  # noqa: PLC0415
 
     error, _, remedy = application.error.read(application.host).partition("\n")
     record = application.record()
@@ -60,11 +60,14 @@ def _inside(application: Application, seen: Seen) -> Seen:
         seen = seen._replace(awaited=progress.awaited(application, seen.unit))
         if record is None:
             return seen._replace(fault=NOT_STARTED)
+        containers = serving.containers(application)
+        if objection := data_guard.find_objection(application.host, application.name, containers, may_write=False):
+            return seen._replace(error=objection.reason, remedy=objection.remedy, is_current=True, way_back=WayBack())
         faults = serving.faults(application, record.services)
         if is_current and not seen.awaited:
             seen = seen._replace(differences=tuple(differences.current(application, is_serving=not faults)))
         elif not seen.awaited:
-            seen = seen._replace(differences=tuple(differences.of_files(application, serving.containers(application))))
+            seen = seen._replace(differences=tuple(differences.of_files(application, containers)))
         stop = None if seen.unit.has_job else stopped.find(application, record.services, seen.unit)
     except UnansweredError as unanswered:
         return seen._replace(fault=str(unanswered))
@@ -75,7 +78,7 @@ def _inside(application: Application, seen: Seen) -> Seen:
     # Compose would wait for ever for a job that Docker keeps restarting.
     if seen.awaited != progress.PREPARING and any(each.rank == serving.OF_RESTARTING_JOB for each in faults):
         seen = seen._replace(awaited="")
-    if not faults:
-        return seen
-    text = serving.explained(application, faults[0])
-    return seen._replace(fault=text, container=faults[0].container, is_starting=faults[0].is_starting)
+    if faults:
+        text = serving.explained(application, faults[0])
+        seen = seen._replace(fault=text, container=faults[0].container, is_starting=faults[0].is_starting)
+    return seen

@@ -12,6 +12,7 @@ from consul_docker_host.acceptance.host import WORK, InstalledHost, findings, in
 from consul_docker_host.acceptance.subject import Application
 from consul_docker_host.core.workspace import PROJECT
 from consul_docker_host.testbed import speed
+lazy from host_program.containers import data_paths
 lazy from host_program.health import codes
 
 Container = dict[str, Any]
@@ -89,6 +90,20 @@ def containers(host: InstalledHost, name: str) -> list[Container]:
     listed = f"docker ps --all --quiet --filter label=com.docker.compose.project={name}"
     found: list[Container] = json.loads(host.run(f"{listed} | xargs -r docker inspect", check=False).stdout or "[]")
     return found
+
+
+def find_undeclared_volumes(host: InstalledHost, name: str, found: list[Container]) -> list[str]:
+    """Return each SERVICE:PATH at which an application keeps data, if the package would start it on every host."""
+    own = next(each for each in host.subject.applications if each.name == name)
+    is_per_host = any(each["name"] == name and each["data_per_host"] for each in host.settings["applications"])
+    if own.data or is_per_host or host.settings["docker"]["applications"]:
+        return []
+    return [
+        f"{container['Config']['Labels']['com.docker.compose.service']}:{mount['Destination']}"
+        for container in found
+        for mount in data_paths.of_container(container)
+        if data_paths.ANONYMOUS.fullmatch(data_paths.source_of(mount))
+    ]
 
 
 def _is_at_work(item: dict[str, str]) -> bool:

@@ -210,6 +210,17 @@ def test_application_is_reached(host: InstalledHost, application: str, starts: S
         pytest.skip("it has no TCP port with a name")
 
 
+def test_application_declares_its_data(host: InstalledHost, application: str, starts: Starts) -> None:
+    """No image keeps data in a volume that the build cannot see, because a host with default settings refuses that."""
+    _require_serving(application, starts)
+    if volumes := applications.find_undeclared_volumes(host, application, starts[application][0].containers):
+        _refuse(
+            f"an image declares a volume ({', '.join(volumes)}), so only a host whose APPLICATIONS names it starts it\n"
+            "list that path below volumes in the Compose file, or in the label consul-docker-host.disposable if its"
+            " files may be lost"
+        )
+
+
 def _require_serving(application: str, starts: Starts) -> None:
     if application not in starts:
         pytest.skip("it does not run")

@@ -80,7 +80,7 @@ def run_checks(
         image = host_image(client, subject, consul)
         speed.slowness()  # measured once: the processes of pytest inherit it
     # Without a network, nothing that the settings name can be contacted.
-    lab = Lab(client=client, network=client.networks.get("none"), has_ptrace=bool(subject.applications))
+    lab = Lab(client=client, network=client.networks.get("none"))
     with contextlib.ExitStack() as stack:
         stacks = {name: stack.enter_context(contextlib.ExitStack()) for name in ("host", "client", "upgrade")}
 

@@ -4,24 +4,17 @@ https://docs.docker.com/reference/compose-file/services/#volumes
 """
 
 import posixpath
-import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, replace
 
 from consul_docker_host.compose.document import Value
 from consul_docker_host.compose.project import Project
 from consul_docker_host.compose.variables import UNKNOWN, as_far_as_known
+lazy from host_program.containers import data_paths
 
 ON = ("true", "yes", "on", "y")
 # Volumes of these types are in memory, or on a server that all hosts share.
 NOT_ON_DISK = ("tmpfs", "nfs", "nfs4", "cifs")
-# Sockets, devices and the host's own state, which people often mount without :ro.
-NO_DATA = re.compile(r"/(dev|proc|sys|run|var/run)(/.*)?|/etc/(localtime|timezone)|.*\.sock(et)?")
-# These images declare a volume, which the build cannot see without their registry.
-DATABASE_IMAGE = re.compile(
-    r"(.*/)?(cassandra|clickhouse(-server)?|couchdb|influxdb|mariadb|minio|mongo|mysql|neo4j|percona|pgvector|postgis"
-    r"|postgres|rabbitmq|timescaledb)([:@][^/]*)?"
-)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -75,19 +68,19 @@ def all_mounts(project: Project, values: Mapping[str, str]) -> Iterator[Mount]:
 def data_mounts(project: Project, values: Mapping[str, str]) -> Iterator[Mount]:
     """Yield the mounts that keep data on a host."""
     for mount in all_mounts(project, values):
-        is_data = mount.kind == "volume" or (mount.kind == "bind" and not NO_DATA.fullmatch(mount.source))
+        is_data = mount.kind == "volume" or (mount.kind == "bind" and not data_paths.NO_DATA.fullmatch(mount.source))
         if mount.is_writable and is_data:
             yield mount
 
 
-def unmounted_databases(project: Project, values: Mapping[str, str]) -> Iterator[str]:
-    """Yield the services that run a database server in its image's volume; with a command and no port, it is a tool."""
-    for name, service in project.top.get("services").keys.items():
-        has_storage = "tmpfs" in service.keys or any(each.is_writable for each in mounts_of(name, service, values))
-        is_server = service.get("ports").items or not {"command", "entrypoint"} & service.keys.keys()
-        image = as_far_as_known(service.get("image").text, values)
-        if is_server and not has_storage and DATABASE_IMAGE.fullmatch(image):
-            yield name
+def lasting_mounts(project: Project, values: Mapping[str, str]) -> Iterator[Mount]:
+    """Yield those of the mounts with data whose files must not be lost."""
+    for mount in data_mounts(project, values):
+        labels = project.top.get("services").get(mount.service).get("labels")
+        lines = (*(f"{name}={each.text}" for name, each in labels.keys.items()), *(each.text for each in labels.items))
+        known = dict(as_far_as_known(line, values).partition("=")[::2] for line in lines)
+        if not data_paths.is_disposable(known, mount.target):
+            yield mount
 
 
 def mounts_of(name: str, service: Value, values: Mapping[str, str]) -> list[Mount]:

@@ -5,7 +5,7 @@ import json
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
-from consul_docker_host.compose.mounts import data_mounts, mounts_of, unmounted_databases
+from consul_docker_host.compose.mounts import lasting_mounts, mounts_of
 from consul_docker_host.compose.needs import as_started, env_files_outside, host_files, host_variables
 from consul_docker_host.compose.ports import Binding, check_bindings, conflicts, read_bindings
 from consul_docker_host.compose.project import Project
@@ -220,9 +220,7 @@ def _awaits_job(project: Project) -> bool:
 
 
 def _data(application: Application, project: Project) -> tuple[str, ...]:
-    values = _values(application)
-    unmounted = (f"the volume of {name}'s image" for name in unmounted_databases(project, values))
-    return (*dict.fromkeys(mount.shown for mount in data_mounts(project, values)), *unmounted)
+    return tuple(dict.fromkeys(mount.shown for mount in lasting_mounts(project, _values(application))))
 
 
 def _project(application: Application, files: Mapping[str, Rendered], work: Workspace) -> Project:

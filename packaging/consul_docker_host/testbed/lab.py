@@ -90,8 +90,6 @@ class Lab:
     client: docker.DockerClient
     network: Network
     around: Callable[[Host], contextlib.AbstractContextManager[object]] = contextlib.nullcontext
-    # Docker on a host needs SYS_PTRACE for `exec` and healthchecks in a container whose program is not root's.
-    has_ptrace: bool = False
     _mode: CgroupMode | None = field(default=None, init=False)
 
     @contextlib.contextmanager
@@ -133,7 +131,8 @@ class Lab:
             hostname=name,
             network=self.network.name,
             labels=make_labels(),
-            cap_add=["SYS_ADMIN", "NET_ADMIN", *(["SYS_PTRACE"] if self.has_ptrace else [])],
+            # Docker's `exec` and healthchecks need SYS_PTRACE, and so does the look at a container's storage.
+            cap_add=["SYS_ADMIN", "NET_ADMIN", "SYS_PTRACE"],
             security_opt=list(UNCONFINED),
             tmpfs={"/run": "", "/run/lock": "", "/tmp": ""},  # noqa: S108 - of the container
             # An image of the host would inherit entries of `volumes`, but not these.

@@ -27,6 +27,7 @@ PAST = Path(f"{ROOT}/var/lib/consul-docker-host-secrets")
 BUILT_IN = Path(f"{ROOT}/usr/lib/consul-docker-host/defaults.json")
 GUARD = Path(f"{ROOT}/var/lib/consul-docker-host")
 PROJECT, SERVICE = "com.docker.compose.project", "com.docker.compose.service"
+DISPOSABLE = "consul-docker-host.disposable"
 DOCKER_SECONDS = 30.0
 # Volumes of these types are in memory, or on a server that all hosts share.
 NOT_ON_DISK = ("tmpfs", "nfs", "nfs4", "cifs")
@@ -91,8 +92,22 @@ class Storage:
         """Return what holds data of a project, as messages call it."""
         if not self.is_known:
             return self.declared.get(name, [])
-        sources = [source for source in dict.fromkeys(self.sources_of(name)) if self.holds_data(name, source)]
+        spared = self.disposable_of(name)
+        lasting = (source for source in dict.fromkeys(self.sources_of(name)) if source not in spared)
+        sources = [source for source in lasting if self.holds_data(name, source)]
         return [source if source.startswith("/") else f"volume {source}" for source in sources]
+
+    def disposable_of(self, name: str) -> set[str]:
+        """Return the volumes and paths that the containers of a project mount only where files may be lost."""
+        disposable: set[str] = set()
+        lasting: set[str] = set()
+        for container in (each for each in self.containers if project_of(each) == name):
+            words = container["Labels"].get(DISPOSABLE, "").replace(",", " ").split()
+            paths = tuple(f"{each.rstrip('/')}/" for each in words)
+            for mount in (each for each in container.get("Mounts") or () if each.get("RW")):
+                is_disposable = f"{mount.get('Destination')}/".startswith(paths)
+                (disposable if is_disposable else lasting).add(mount.get("Name") or mount.get("Source"))
+        return disposable - lasting
 
     def sources_of(self, name: str) -> Iterator[str]:
         """Yield the volumes and paths that a project uses or has used."""

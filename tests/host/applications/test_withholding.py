@@ -142,3 +142,29 @@ def test_it_stays_withheld_while_docker_does_not_list_its_volumes(host, docker):
     docker.add_volume("shop_rows")
     docker.failing["volume ls"] = "the plugin does not answer"
     assert selected(host) == ["blog", "cache"]
+
+
+@pytest.fixture
+def store(host, docker):
+    """Let the image web:1 declare a volume, which the package's index does not have."""
+    declare(host, [])
+    docker.declared["sha256:1"] = {"/rows": {}}
+
+
+def test_an_image_with_a_volume_starts_only_after_the_printed_setting(host, docker, release, store):
+    with pytest.raises(StartError, match="web:/rows") as refused:
+        release()
+    assert docker.containers == {}
+    host.configure(f"{refused.value.remedy.rpartition(' ')[2]}\n")
+    release()
+    host.configure("")
+    release(command="other")
+    assert "create web" in docker.events
+
+
+@pytest.mark.parametrize(
+    "keys", [{"labels": {"consul-docker-host.disposable": "/rows"}}, {"tmpfs": ["/rows:size=1m"]}, {"restart": "no"}]
+)
+def test_the_volume_of_an_image_needs_no_setting_if_its_files_may_be_lost(docker, release, store, keys):
+    release(**keys)
+    assert "create web" in docker.events

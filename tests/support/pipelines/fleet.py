@@ -3,7 +3,7 @@
 import base64
 import contextlib
 import secrets
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 
 from consul_docker_host.core.run import run
 from tests.support.containers.application import ready_with_ssh
@@ -37,7 +37,6 @@ def running_fleet(lab, upstream, installer, services, directory):
     """Give new hosts, which the machines of the rehearsal reach."""
     image = ready_with_ssh(lab, installer)
     public_key = new_key(directory)
-    lab = replace(lab, has_ptrace=True)
     with contextlib.ExitStack() as stack:
         if services.host.container.attrs["HostConfig"]["NetworkMode"] != "host":
             lab.network.connect(services.host.container)

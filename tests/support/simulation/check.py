@@ -45,6 +45,8 @@ def _of_application(host: Host, name: str) -> tuple[str, str, str]:
         return "broken", host.errors[name], ""
     if name not in host.containers:
         return "broken", "has not been started", "application-not-started"
+    if name in host.unmounted or host.is_replaced(name):
+        return "broken", "is not in DNS because of its data", ""
     if name not in host.serving():
         return "broken", f"{name}-main-1 has exited with 1", ""
     if host.containers[name] != host.wanted(name):

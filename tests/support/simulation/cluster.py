@@ -5,7 +5,7 @@ from dataclasses import dataclass, field
 from http import HTTPStatus
 from urllib.parse import unquote
 
-from tests.support.simulation.host import Host
+from tests.support.simulation.host import Host, merged
 
 ALIVE = 1
 FAILED = 4
@@ -19,6 +19,7 @@ class Cluster:
     members: list[Host] = field(default_factory=list)
     leader: Host | None = None
     lock: str = ""
+    replaced: dict[tuple[str, str], int] = field(default_factory=dict)  # the key that the registrars share
 
     @property
     def peers(self) -> list[Host]:
@@ -54,6 +55,14 @@ class Cluster:
             self.leader = None
         elif not self.leader or not self.leader.is_up or self.leader is resigning:
             self.leader = min(self.alive, key=lambda host: host is resigning)
+
+    def share_replacements(self) -> None:
+        """Do what the registrars of the hosts with data do. A read needs a server, and a write needs a leader."""
+        sharing = [host for host in self.members if host.is_up and host.volumes.keys() & host.containers.keys()]
+        if self.leader:
+            self.replaced = merged(self.replaced, *(host.replacements() for host in sharing))
+        for host in sharing if self.alive else ():
+            host.replaced = merged(host.replaced, self.replaced)
 
     def get(self, host: Host, url: str) -> tuple[int, object]:
         """Return the status and the body with which a host's agent answers."""

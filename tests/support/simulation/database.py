@@ -16,6 +16,8 @@ class Database:
     current: set[int] = field(default_factory=set)  # the generations that they had before the present command
     witnesses: set[str] = field(default_factory=set)  # the hosts that a deploy could tell about the holders
     together: set[str] = field(default_factory=set)  # the hosts, also replaced ones, on which it is to run twice
+    given_up: set[str] = field(default_factory=set)  # the hosts that were down when a deploy started it elsewhere
+    chosen: set[str] = field(default_factory=set)  # those that served it after the last deploy, if that has succeeded
     _running: set[str] = field(default_factory=set)
 
     def watch(self, hosts: list[Host]) -> bool:
@@ -40,10 +42,21 @@ class Database:
             self._running -= run.answering.intersection(wanted)
         if run.does("deploy") and run.result.code == 0:
             self.together.intersection_update(wanted)
+        self._note_choice(run, wanted)
         has_moved = self.watch(hosts)
         is_told = has_moved or (run.does("deploy") and run.result.code == 0)
         if is_told and all(host.is_up and host.name in run.after for host in self.holders):
             self.witnesses |= run.answering
+
+    def _note_choice(self, run: Run, wanted: list[str]) -> None:
+        if not (run.does("deploy") or run.does("rollback") or run.does("remove")):
+            return
+        self.given_up -= run.answering
+        has_succeeded = run.does("deploy") and run.result.code == 0
+        self.chosen = {name for name in wanted if has_succeeded and DATABASE in run.after[name].serving()}
+        is_new = any(DATABASE not in run.before[name].containers for name in self.chosen)
+        if is_new and run.answering & self.witnesses:
+            self.given_up |= {host.name for host in self.holders if not host.is_up and host.name not in wanted}
 
     def is_reached(self, run: Run) -> bool:
         """Return whether a command could see the current data on a holder."""

@@ -95,6 +95,31 @@ class SimulatedFleet(Team):
         cluster.elect()
         self.world.pass_time()
 
+    def boot_without_disk(self, host: str, name: str = "db") -> None:
+        """Reboot a host, on which Docker then starts an application without the disk of its volume."""
+        require(host in self.hosts and self.hosts[host].is_up and name in self.hosts[host].serving())
+        self.hosts[host].unmounted.add(name)
+        self.host_down(host)
+        self.host_up(host)
+
+    def mount_disk(self, host: str, name: str = "db") -> None:
+        require(host in self.hosts and self.hosts[host].is_up and name in self.hosts[host].unmounted)
+        self.hosts[host].unmounted.remove(name)
+        self.world.pass_time()
+
+    def accept_data(self, host: str, name: str = "db") -> None:
+        """Run `apply --accept-data` on a host that was replaced."""
+        require(host in self.hosts and self.hosts[host].is_up and name in self.hosts[host].containers)
+        require(self.hosts[host].is_replaced(name))
+        self.hosts[host].accept(name)
+        self.world.pass_time()
+
+    def restore_consul(self) -> None:
+        """Restore a backup from before any host was replaced."""
+        require(self.world.cluster.leader)
+        self.world.cluster.replaced = {}
+        self.world.pass_time()
+
     def prune(self, host: str) -> None:
         """Run `consul force-leave -prune` for a failed member. If it boots, it joins again."""
         members = (each for cluster in self.world.clusters.values() if cluster.leader for each in cluster.members)

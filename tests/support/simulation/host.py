@@ -1,7 +1,9 @@
 """A fake host, which treats its applications as host_program/applications/ does."""
 
+import json
 import re
 from dataclasses import dataclass, field
+from functools import lru_cache
 from typing import NamedTuple
 
 from tests.support.simulation.builds import DEB, Application, Build
@@ -11,6 +13,8 @@ SETTINGS = "/etc/default/consul-docker-host"
 SECRETS = "/etc/consul-docker-host/applications/"
 RECORDS = "/var/lib/consul-docker-host-releases/"
 PAST_SECRETS = "/var/lib/consul-docker-host-secrets/"
+REVISION = f"{RECORDS}revision.json"
+DATA_ID = "/var/lib/consul-docker-host-data-id"
 UPLOADS = "/var/cache/consul-docker-host/"
 # In ``disturbed``, this stands for the agent.
 CONSUL = "consul"
@@ -23,6 +27,19 @@ class Container(NamedTuple):
 
     application: Application
     secrets: str
+
+
+@lru_cache
+def _holdings_in(record: str) -> list[dict]:
+    try:
+        return json.loads(record).get("data", [])
+    except ValueError:
+        return []
+
+
+def merged(*replacements: dict[tuple[str, str], int]) -> dict[tuple[str, str], int]:
+    """Return the highest number of each replacement."""
+    return dict(sorted((pair for each in replacements for pair in each.items()), key=lambda pair: pair[1]))
 
 
 @dataclass(kw_only=True)
@@ -55,6 +72,9 @@ class Host:
     volumes: dict[str, int] = field(default_factory=dict)  # the generation of the data; a copy has the same
     left: set[str] = field(default_factory=set)  # the applications with data that a setting has taken off it
     written: dict[str, int] = field(default_factory=dict)  # the last generation that was written here
+    unmounted: set[str] = field(default_factory=set)  # the applications that run without the disk of their volume
+    replaced: dict[tuple[str, str], int] = field(default_factory=dict)  # what it has read in Consul
+    accepted: dict[str, int] = field(default_factory=dict)  # the last replacement that was overruled here
     # Other installed packages, each with a part of the target that removes it, and then its guarded programs.
     conflicting: dict[str, tuple[str, ...]] = field(default_factory=dict)
     gone_images: set[str] = field(default_factory=set)
@@ -132,8 +152,28 @@ class Host:
         return {
             name
             for name, each in self.containers.items()
+            if name not in self.unmounted and not self.is_replaced(name)
             if self.is_up and each.application.works_on(self.name) and f"={MISTYPED}" not in each.secrets
         }
+
+    def replacements(self) -> dict[tuple[str, str], int]:
+        """Return the number of each replacement that it knows, by application and host's ID."""
+        recorded = (
+            {(each["application"], ident): number for ident, number in each.get("replaced", {}).items()}
+            for each in _holdings_in(self.read(REVISION))
+        )
+        return merged(self.replaced, *recorded)
+
+    def is_replaced(self, name: str) -> bool:
+        own = self.read(DATA_ID)
+        if name not in self.volumes or self.containers[name].application.data_per_host:
+            return False
+        holdings = (each for each in _holdings_in(self.read(REVISION)) if each["application"] == name)
+        chosen = [each["number"] for each in holdings if own in each["holders"].values()]
+        return self.replacements().get((name, own), 0) > max([self.accepted.get(name, 0), *chosen])
+
+    def accept(self, name: str) -> None:
+        self.accepted[name] = self.replacements().get((name, self.read(DATA_ID)), 0)
 
     def apply(self) -> None:
         for name in {*self.shipped, *self.containers, *self.errors}:
@@ -160,9 +200,12 @@ class Host:
         if name not in self.selected():
             if self.containers.pop(name, None) and self.build and name in self.volumes:
                 self.left.add(name)
+            self.unmounted.discard(name)
         elif error := self._start_error(self.shipped[name]):
             self.errors[name] = error
         else:
+            if not former and self.selection():
+                self.accept(name)
             self.containers[name] = self.wanted(name)
             self.left.discard(name)
             if self.shipped[name].has_data:

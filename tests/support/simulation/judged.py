@@ -10,7 +10,13 @@ from tests.support.simulation.events import Command, Result, require
 from tests.support.simulation.fleet import SimulatedFleet
 from tests.support.simulation.host import Host
 from tests.support.simulation.past import Past
-from tests.support.simulation.rules import RULES, Context, lock_is_released, no_host_of_another_fleet_changes
+from tests.support.simulation.rules import (
+    RULES,
+    Context,
+    database_has_its_name_on_the_right_host,
+    lock_is_released,
+    no_host_of_another_fleet_changes,
+)
 from tests.support.simulation.run import Run
 
 
@@ -65,6 +71,23 @@ class JudgedFleet(SimulatedFleet):
         super().replace_host(host)
         self.past.forget(host)
 
+    def host_up(self, host: str) -> None:
+        super().host_up(host)
+        self._check_names()
+
+    def restore_consul(self) -> None:
+        super().restore_consul()
+        self._check_names()
+
+    def accept_data(self, host: str, name: str = DATABASE) -> None:
+        super().accept_data(host, name)
+        self.past.database.given_up.discard(host)
+
+    def _check_names(self) -> None:
+        rule = database_has_its_name_on_the_right_host
+        if self.world.cluster.leader and (violations := sorted(rule(self.hosts, self.past.database))):
+            raise BrokenRuleError(rule.__name__, "; ".join(violations))
+
     def add_staging(self, name: str = "", *, is_blank: bool = False) -> None:
         """Add a second fleet with this cdh_fleet. Unless it is blank, it has a release to roll back."""
         require(not self.staging)
@@ -101,6 +124,7 @@ class JudgedFleet(SimulatedFleet):
         self.past.database.note(run, self._own_hosts(), self.project.hosts_of(DATABASE))
         if run.does("deploy") and run.result.code == 0 and self.project.fleet:
             self.past.names |= dict.fromkeys(run.chosen, self.project.fleet)
+        self._check_names()
         self._last = run
         return run.result
 

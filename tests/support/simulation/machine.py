@@ -59,6 +59,7 @@ class FleetLife(RuleBasedStateMachine):
         }
         if not self.search.keeps_hosts:
             weights |= {self.host_is_lost: 3, self.retire_client: 1, self.move_data: 2, self.staging_slips: 2}
+            weights |= {self.replaced_host_returns: 2, self.disk_is_missing: 1}
         (happen,) = self.random.choices(list(weights), list(weights.values()))
         happen()
 
@@ -149,6 +150,31 @@ class FleetLife(RuleBasedStateMachine):
         if has_database:
             self._happen("move_application", DATABASE, self._hosts(1))
         self._command("deploy")
+
+    def replaced_host_returns(self):
+        """Lose the database's host, start the database elsewhere, and boot the former host."""
+        for host in self.project.hosts_of(DATABASE)[:1]:
+            self._happen("host_down", host)
+            if self._chance(0.6):
+                self._happen("prune", host)
+            self._delete(host)
+            self._happen("move_application", DATABASE, self._hosts(1))
+            self._happen("deploy", allow=(DATABASE,), limit=self._limit())
+            if self._chance(0.3):
+                self._happen("restore_consul")
+            self._happen("host_up", host)
+            if self._chance(0.5):
+                self._happen("add_host", host, self.random.choice(("shop", DATABASE)))
+            if self._chance(0.2):
+                self._happen("accept_data", host)
+            self._command("deploy")
+
+    def disk_is_missing(self):
+        for host in self.project.hosts_of(DATABASE)[:1]:
+            if self._happen("boot_without_disk", host):
+                self.random.choice((self.deploy_or_status, self.good_release, self.rollback))()
+                self._happen("host_up", host)
+                self._happen("mount_disk", host)
 
     def retire_client(self):
         host = self._hosts(1)

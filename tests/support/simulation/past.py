@@ -38,7 +38,8 @@ class Past:
         """Note that a host has lost its record."""
         self.names.pop(host, None)
         self.secrets.forget(host)
-        for knowing in (*self.failed.values(), *self.abandoned.values(), self.database.witnesses):
+        of_database = self.database.witnesses, self.database.given_up, self.database.chosen
+        for knowing in (*self.failed.values(), *self.abandoned.values(), *of_database):
             knowing.discard(host)
 
     def note(self, run: Run, project: Project) -> None:

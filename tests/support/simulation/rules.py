@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 
 from tests.support.simulation.builds import PACKAGE
 from tests.support.simulation.cluster import Cluster
-from tests.support.simulation.database import DATABASE
+from tests.support.simulation.database import DATABASE, Database
 from tests.support.simulation.events import CACHE, Command
 from tests.support.simulation.host import CONSUL, EMPTY, SECRETS, SETTINGS, Container, Host
 from tests.support.simulation.ordinary import is_ordinary
@@ -115,6 +115,17 @@ def no_empty_or_stale_database_starts_unasked(run: Run, context: Context) -> Vio
         codes = (STALE_START, EMPTY_START) if is_reached else (STALE_START,)
         if generation != EMPTY and DATABASE not in run.allowed(*codes):
             yield f"it has started with a stale copy on {name}"
+
+
+def database_has_its_name_on_the_right_host(hosts: dict[str, Host], database: Database) -> Violations:
+    """Judge the hosts without a command, because the rule also holds after a boot."""
+    running = {name: host for name, host in hosts.items() if host.is_up and DATABASE in host.containers}
+    replaced = {name for name, host in running.items() if host.is_replaced(DATABASE)}
+    yield from (f"{name} is out of DNS" for name in database.chosen & replaced)
+    serving = {name for name, host in running.items() if DATABASE in host.serving()}
+    # Without a host that runs it, nothing brings the replacement back after a restore of Consul.
+    if serving - database.given_up:
+        yield from (f"{name} has returned with outdated data" for name in database.given_up & serving)
 
 
 @rule

@@ -77,6 +77,8 @@ class World:
     def pass_time(self) -> None:
         """Let the time between two commands pass."""
         self.now += 7
+        for cluster in self.clusters.values():
+            cluster.share_replacements()
         for host in self.hosts.values():
             if host.is_up:
                 host.repeat_failed_units()

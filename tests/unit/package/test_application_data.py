@@ -221,17 +221,17 @@ volumes: {db: , fast: {driver_opts: {type: tmpfs}}, nfs: {driver_opts: {type: nf
 @pytest.mark.parametrize(
     ("keys", "data"),
     [
-        ("image: 'postgres:17'", ("the volume of db's image",)),
-        ("image: '${REGISTRY}/library/mariadb@sha256:ab', volumes: ['./a:/a:ro']", ("the volume of db's image",)),
-        ("image: 'mongo:8', command: --auth, ports: ['27017']", ("the volume of db's image",)),
-        ("image: 'postgres:17', volumes: ['rows:/var/lib/postgresql/data']", ("volume rows",)),
-        ("image: 'postgres:17', tmpfs: /var/lib/postgresql/data", ()),
-        ("image: 'postgres:17', command: pg_isready", ()),
-        ("image: 'postgres-exporter:1'", ()),
+        ("volumes: ['rows:/rows', './pages:/cache/pages']", ("volume rows", "./pages")),
+        (
+            "volumes: ['rows:/rows', './pages:/cache/pages'], labels: {consul-docker-host.disposable: /cache}",
+            ("volume rows",),
+        ),
+        ("volumes: ['rows:/rows', /cache], labels: ['consul-docker-host.disposable=/rows, /cache']", ()),
+        ("volumes: ['rows:/cached'], labels: {consul-docker-host.disposable: /cache}", ("volume rows",)),
     ],
 )
-def test_a_database_server_keeps_data_although_the_project_gives_it_no_volume(tmp_path, keys, data):
-    settings, work = project(tmp_path, f"services: {{db: {{{keys}}}}}\nvolumes: {{rows: }}")
+def test_a_disposable_path_is_no_data(tmp_path, keys, data):
+    settings, work = project(tmp_path, f"services: {{db: {{image: 'db:1', {keys}}}}}\nvolumes: {{rows: }}")
     assert needs_of(settings.applications[0], settings, work).data == data
 
 

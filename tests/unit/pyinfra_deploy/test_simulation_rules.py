@@ -10,6 +10,7 @@ PLANNING = "pyinfra_deploy.planning"
 # Each fault is an attribute of the deploy, and its replacement.
 ACCEPTS_RISKS = (f"{PLANNING}.risks.Risk.verdict", lambda *_: Verdict.ALLOWED)
 ADMITS_ALL = (f"{PLANNING}.foreign.Identities.foreign", lambda *_: {})
+REPLACES_NO_HOST = (f"{PLANNING}.holders._find_replaced", lambda *_: [])
 IGNORES_QUORUM = (f"{PLANNING}.quorum.FEWEST", 99)
 
 
@@ -29,6 +30,14 @@ def start_stale_copy(fleet, **options):
     fleet.delete_host("a")
     fleet.move_application("db", "b")
     return fleet.deploy(**options)
+
+
+def let_replaced_host_return(fleet):
+    start_stale_copy(fleet, allow=("db",))
+    fleet.restore_consul()
+    fleet.host_up("a")
+    fleet.add_host("a", "db")
+    return fleet.deploy()
 
 
 def replace_cache(fleet):
@@ -56,6 +65,7 @@ def upgrade_consul_without_a_server(fleet):
     [
         (lose_database, ACCEPTS_RISKS, "started empty on a"),
         (start_stale_copy, ACCEPTS_RISKS, "started with a stale copy on b"),
+        (let_replaced_host_return, REPLACES_NO_HOST, "a has returned with outdated data"),
         (remove_by_slip, ADMITS_ALL, "a differs in files"),
         (upgrade_consul_without_a_server, IGNORES_QUORUM, "quorum_holds"),
     ],

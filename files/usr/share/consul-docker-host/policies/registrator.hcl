@@ -10,3 +10,8 @@ service "consul" {
 node_prefix "" {
   policy = "read"
 }
+
+# Hosts tell each other here which of them a deploy has replaced, so that a host with outdated data stays out of DNS.
+key "consul-docker-host/replaced" {
+  policy = "write"
+}
