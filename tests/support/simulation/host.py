@@ -165,7 +165,7 @@ class Host:
         return merged(self.replaced, *recorded)
 
     def is_replaced(self, name: str) -> bool:
-        own = self.read(DATA_ID)
+        own = self.read(DATA_ID).strip()
         if name not in self.volumes or self.containers[name].application.data_per_host:
             return False
         holdings = (each for each in _holdings_in(self.read(REVISION)) if each["application"] == name)
@@ -173,7 +173,7 @@ class Host:
         return self.replacements().get((name, own), 0) > max([self.accepted.get(name, 0), *chosen])
 
     def accept(self, name: str) -> None:
-        self.accepted[name] = self.replacements().get((name, self.read(DATA_ID)), 0)
+        self.accepted[name] = self.replacements().get((name, self.read(DATA_ID).strip()), 0)
 
     def apply(self) -> None:
         for name in {*self.shipped, *self.containers, *self.errors}:
