@@ -11,9 +11,8 @@ from tests.install.test_existing_names import INSTALL, RESOLVED_PACKAGE, with_do
 from tests.support.containers.application import ready_with_cares
 from tests.support.machines.hosts import image_tar
 from tests.support.machines.musl import musl_program
-from tests.support.packages import FORMER_SERVER_SETTINGS, NAME, SERVER_SETTINGS, wait_for_consul
+from tests.support.packages import NAME, SERVER_SETTINGS, wait_for_consul
 from tests.support.programs import look_up, site_servers
-from tests.support.releases import LAST_VERSION
 from tests.support.sites import SEARCH, Site, Stage, Trial, Way
 
 PROGRAMS = "/usr/local/lib"
@@ -154,9 +153,7 @@ def site_host(lab, image, name, manager, installer=None):
         made = SiteHost(host, manager)
         made.give_servers(first)
         if installer:
-            # To see the table fail, give it the last release with --package.
-            is_former = installer.package.name.startswith(LAST_VERSION)
-            host.put(f"/etc/default/{NAME}", FORMER_SERVER_SETTINGS if is_former else SERVER_SETTINGS)
+            host.put(f"/etc/default/{NAME}", SERVER_SETTINGS)
             installer.install(host)
             wait_for_consul(host)
             made.has_package = True

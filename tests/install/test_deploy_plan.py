@@ -154,9 +154,8 @@ def test_a_tag_that_does_not_exist_stops_the_deploy_while_every_host_serves(site
         refused = site.shell(DEPLOY, code=1)
     assert has(site, refused, f"shop needs the image {REGISTRY}/shop:typo, which {WEB}, {DATABASE} cannot pull")
     assert state_of(site) == before
-    # An upgraded host keeps the dnsmasq that answers other machines, and warns of that.
     checks = [json.loads(host.run([NAME, "check", "--json"], check=False).stdout) for host in site.clients]
-    assert [[line["name"] for line in each["links"] if line["state"] != "ok"] for each in checks] == [["dnsmasq"]] * 2
+    assert [[line["name"] for line in each["links"] if line["state"] != "ok"] for each in checks] == [[], []]
 
 
 def test_a_server_on_which_nothing_restarts_goes_with_the_last_wave(site):

@@ -10,8 +10,7 @@ from tests.install.release_kit import SETTINGS, install_release, wait_for_upgrad
 from tests.install.test_standalone import set_up
 from tests.support import members
 from tests.support.cluster import links, pid
-from tests.support.packages import ADDRESS, FORMER_SERVER_SETTINGS, NAME, wait_for_consul
-from tests.support.releases import LAST_VERSION, released_package
+from tests.support.packages import ADDRESS, FORMER_SERVER_SETTINGS, NAME
 from tests.unit.kit import copy_checkout, plan_of
 
 pytestmark = [pytest.mark.long, pytest.mark.family("deb"), pytest.mark.runs_on("debian-13"), pytest.mark.timeout(900)]
@@ -81,11 +80,10 @@ def test_a_standalone_host_admits_nobody_also_after_its_upgrade_to_the_package(h
     assert not admits(host, stock)
 
 
-@pytest.mark.needs("history")
 def test_an_upgrade_keeps_an_open_cluster_and_closes_a_host_that_is_alone(hosts, installer, distribution):
     server, client, alone = hosts
     for host in hosts:
-        install_release(host, LAST_VERSION, distribution.family)
+        install_release(host, "0.8.0", distribution.family)
     installer.become_server(server)
     # Nothing but Consul's data says that this client has a cluster.
     alive(client)
@@ -111,10 +109,4 @@ def test_an_upgrade_keeps_an_open_cluster_and_closes_a_host_that_is_alone(hosts,
     server.run([NAME, "set", "OPEN_GOSSIP=yes"], seconds=120)
     assert not [each for each in members.findings(server) if "gossip" in each["text"]]
     assert "as OPEN_GOSSIP=yes allows" in links(server)["joined"]["text"]
-
-    released = released_package(LAST_VERSION, distribution.family)
-    server.put("/var/tmp/released.deb", released.read_bytes())
-    server.run("dpkg --install /var/tmp/released.deb", seconds=180)
-    wait_for_consul(server)
-    assert (links(server)["settings"]["state"], pid(server)) == ("ok", before[0])
     assert client.output("consul kv get site/motto") == "kept"

@@ -131,7 +131,7 @@ def test_an_edited_file_is_kept_and_named_until_it_is_removed(new_host, packages
 @pytest.mark.needs("history")
 def test_from_the_last_release_and_back_to_it(new_host, packages, expected, distribution, tmp_path):
     source = export_last_release(tmp_path / "source")
-    (source / "own.toml").write_text(write_version(source, 0).replace('consul.open_gossip = "yes"', ""))
+    (source / "own.toml").write_text(write_version(source, 0))
     run_task(source, f"build.{distribution.family}", "--backend=nfpm", "--settings=own.toml")
     (released,) = source.glob(f"dist/*.{distribution.family}")
     with new_host(released) as host:
@@ -139,7 +139,4 @@ def test_from_the_last_release_and_back_to_it(new_host, packages, expected, dist
         install(host, packages[1])
         assert_becomes(host, expected[1])
         install(host, released)
-        # That release has neither the forwarder nor the rules for names.
-        units = [each for each in expected[0]["units"] if "forwarder" not in each]
-        tables = [each for each in expected[0]["tables"] if not each.endswith("_names")]
-        assert_becomes(host, expected[0] | {"files": as_new, "units": units, "tables": tables})
+        assert_becomes(host, expected[0] | {"files": as_new})

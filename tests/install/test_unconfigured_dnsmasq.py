@@ -8,7 +8,6 @@ from tests.install.release_kit import install_release
 from tests.support.containers.upstream import ADDRESS as OUTSIDE_ADDRESS
 from tests.support.containers.upstream import NAME as OUTSIDE
 from tests.support.packages import ADDRESS, DIG, NAME, READY_SECONDS
-from tests.support.releases import LAST_VERSION
 
 pytestmark = [pytest.mark.long, pytest.mark.runs_on("debian-13", "rpm-12")]
 MARKER = f"/var/lib/{NAME}/dnsmasq-everywhere"
@@ -44,12 +43,11 @@ def test_it_serves_the_network_only_if_it_was_configured(lab, ready, upstream, i
 
 
 @pytest.mark.family("deb")
-@pytest.mark.needs("history")
 def test_an_upgrade_leaves_it_open_and_check_names_the_remedy(lab, ready, upstream, installer):
     with lab.host(ready, name="unconfigured-upgrade", resolv_conf=upstream.resolv_conf) as host:
-        install_release(host, LAST_VERSION, Family.DEB)
-        # Releases up to 0.8.0 write an empty marker for every dnsmasq that runs.
-        host.run(f": >{MARKER} && {NAME} apply")
+        host.run(START)
+        # This release lets every dnsmasq that runs serve the network.
+        install_release(host, "0.8.0", Family.DEB)
         wait_for_answer(host, host.address())
         installer.install(host)
         wait_for_answer(host, host.address())

@@ -9,7 +9,7 @@ from consul_docker_host.core.programs import python_program
 from consul_docker_host.core.run import run
 from tests.support.packages import NAME
 from tests.support.private_root import INSTALL, REMOVE, PrivateRoot, build_package, write_project
-from tests.support.releases import export_last_release, run_task
+from tests.support.releases import STORED, export_last_release, run_task
 
 pytestmark = [pytest.mark.slow, pytest.mark.needs("root", "rpm")]
 
@@ -106,6 +106,16 @@ def test_edits_and_deletions_outlast_upgrades_and_edits_a_removal(tmp_path, buil
     assert root.read("acme") == {}
 
 
+def test_edits_outlast_an_upgrade_from_a_release_in_which_the_files_are_conffiles(tmp_path, build):
+    root = PrivateRoot(tmp_path, "deb")
+    root.install(STORED / "0.8.0-overlay.deb")
+    root.write(EDITS)
+    for number in (1, 2):
+        root.install(build("deb", number))
+        assert in_use(root) == edited(number)
+        assert "acme" not in root.run("dpkg-query", "--show", "--showformat=${Conffiles}", NAME)
+
+
 @pytest.mark.needs("history")
 def test_edits_outlast_an_upgrade_from_the_last_release_and_the_way_back(tmp_path, build, released):
     root = PrivateRoot(tmp_path, "deb")
@@ -113,12 +123,11 @@ def test_edits_outlast_an_upgrade_from_the_last_release_and_the_way_back(tmp_pat
     root.write(EDITS)
     root.install(build("deb", 1))
     assert in_use(root) == edited(1)
-    assert "acme" not in root.run("dpkg-query", "--show", "--showformat=${Conffiles}", NAME)
 
     root.install(released)
-    assert in_use(root) == overlay(0) | edited(0)
+    assert in_use(root) == edited(0)
     root.install(build("deb", 2))
-    assert in_use(root) == overlay(2) | edited(2)
+    assert in_use(root) == edited(2)
 
 
 @pytest.mark.parametrize("number", [1, 2])

@@ -22,8 +22,8 @@ UNIT = "etc/systemd/system/acme.target"
 COPIES = PLAIN | dict.fromkeys(SHARED, "packaged\n") | {"usr/local/bin/acme": "program\n", UNIT: "[Unit]\n"}
 LINKS = PLAIN | SHARED | {UNIT: PurePath("/dev/null"), "etc/acme/new": PurePath("/etc/acme/target")}
 MOVED = LINKS | {"etc/acme/chain": PurePath("target"), "etc/acme/added": "packaged\n"}
-# "released" is the package of COPIES | SHARED by release 0.5.0, which makes a copy of each symlink.
-FORMERS = pytest.mark.parametrize(("family", "former"), [("deb", "released"), ("deb", "copies"), ("rpm", "copies")])
+# The package of COPIES | SHARED by release 0.5.0, which makes a conffile of each symlink.
+RELEASED = STORED / "0.5.0-symlinks.deb"
 
 
 @pytest.fixture(params=["deb", "rpm"])
@@ -32,7 +32,7 @@ def family(request):
 
 
 def build_packages(tmp_path_factory, family):
-    made = {"released": STORED / "0.5.0-symlinks.deb"}
+    made = {}
     for number, (name, files) in enumerate({"copies": COPIES, "links": LINKS, "moved": MOVED}.items(), 1):
         made[name] = build_package(tmp_path_factory.mktemp(name), family, files, f"1.{number}")
     return made
@@ -57,18 +57,16 @@ def in_use(root):
     return {name: each for name, each in root.read("acme").items() if not name.endswith((".dpkg-dist", ".rpmnew"))}
 
 
-@FORMERS
-def test_forwards_and_back_a_host_equals_a_new_one(root, packages, former):
-    for name, files in ((former, COPIES), ("links", LINKS), ("moved", MOVED), (former, COPIES), ("links", LINKS)):
+def test_forwards_and_back_a_host_equals_a_new_one(root, packages):
+    for name, files in (("copies", COPIES), ("links", LINKS), ("moved", MOVED), ("copies", COPIES), ("links", LINKS)):
         assert "keeping" not in root.install(packages[name])
         assert root.read("acme") == files
     root.remove()
     assert root.read("acme") == {}
 
 
-@FORMERS
-def test_edits_stay_in_use_forwards_and_back(root, packages, former):
-    root.install(packages[former])
+def test_edits_stay_in_use_forwards_and_back(root, packages):
+    root.install(packages["copies"])
     edits = {"etc/acme/early": "edited\n"}
     root.write(edits)
     assert "keeping your /etc/acme/early" in root.install(packages["links"])
@@ -79,8 +77,19 @@ def test_edits_stay_in_use_forwards_and_back(root, packages, former):
     assert in_use(root) == MOVED | edits
     edits["etc/acme/early"] = "edited again\n"
     root.write(edits)
-    root.install(packages[former])
+    root.install(packages["copies"])
     assert in_use(root) == COPIES | edits
+
+
+@pytest.mark.parametrize("family", ["deb"])
+@pytest.mark.parametrize("edits", [{}, {"etc/acme/early": "edited\n"}], ids=["unedited", "edited"])
+def test_the_conffiles_of_an_earlier_release_become_symlinks_unless_they_are_edited(root, packages, edits):
+    root.install(RELEASED)
+    root.write(edits)
+    assert ("keeping" in root.install(packages["links"])) == bool(edits)
+    assert in_use(root) == LINKS | edits
+    root.install(packages["moved"])
+    assert in_use(root) == MOVED | edits
 
 
 def test_a_file_of_the_host_is_kept_in_etc_and_restored_elsewhere(root, packages, family):
@@ -103,12 +112,11 @@ def test_a_symlink_of_the_standalone_snippet_becomes_the_packages(root, packages
     assert root.read("acme") == {}
 
 
-@FORMERS
-def test_a_rollback_that_fails_leaves_the_symlinks(root, packages, former):
+def test_a_rollback_that_fails_leaves_the_symlinks(root, packages):
     root.install(packages["links"])
     edits = {"etc/acme/early": "edited\n"}
     root.write(edits)
     damaged = root.path / f"tmp/damaged.{root.family}"
-    damaged.write_bytes(packages[former].read_bytes()[:-20_000])
+    damaged.write_bytes(packages["copies"].read_bytes()[:-20_000])
     root.install(damaged, fails=True)
     assert in_use(root) == LINKS | edits
