@@ -63,18 +63,6 @@ remove_leftovers() {
         "$root"/etc/docker/daemon.json.consul-docker-host-*
 }
 
-# prepare_former_release: release 0.8.0 would leave dnsmasq's rules loaded. It refuses the key
-# OPEN_GOSSIP, and its gossip is open without it.
-prepare_former_release() {
-    set -- "$root/usr/lib/consul-docker-host/defaults" "$root/etc/default/consul-docker-host"
-    [ -e "$1" ] && ! grep -q ^OPEN_GOSSIP= "$1" || return 0
-    [ -n "$root" ] || ! is_running_system ||
-        nft delete table inet consul_docker_host_names 2>/dev/null || true
-    grep -qs ^OPEN_GOSSIP= "$2" || return 0
-    sed -i --follow-symlinks 's/^OPEN_GOSSIP=/#&/' "$2" || :
-    echo 'consul-docker-host: this version has no OPEN_GOSSIP, so that line is now a comment'
-}
-
 # forget_name_servers: only after stop_dnsmasq, which a repeated removal may still have to do
 forget_name_servers() {
     rm -f "$root/var/lib/consul-docker-host/loopback-server" \

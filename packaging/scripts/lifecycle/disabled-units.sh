@@ -1,6 +1,5 @@
 #!/bin/sh
-# Part of postrm and postun: a removal, or a version of release 0.6.0 or earlier, would leave the
-# units running that this version has enabled.
+# Part of postrm and postun: a removal would leave the units running that the overlay has enabled.
 # shellcheck disable=SC2154 # each script sets it
 
 # stop_disabled_units: the builder sets the symlinks in the directories NAME.target.wants

@@ -1,4 +1,4 @@
-"""The maintainer scripts note that gossip was open before an upgrade, and hide OPEN_GOSSIP from an older release."""
+"""The maintainer scripts note that gossip was open before an upgrade."""
 
 import subprocess
 from pathlib import Path
@@ -14,9 +14,9 @@ STANDALONE = {"etc/consul-standalone/host.json": "{}"}
 DROP_IN = "etc/systemd/system/consul.service.d/50-consul-standalone.conf"
 
 
-def call(root: Path, script: str, function: str) -> None:
-    line = f'set -e; root=$1; . "$2"; {function}'
-    subprocess.run(["sh", "-c", line, "sh", root, ROOT / "packaging/scripts/lifecycle" / script], check=True)
+def note_open_gossip(root: Path) -> None:
+    script = ROOT / "packaging/scripts/lifecycle/before-installation.sh"
+    subprocess.run(["sh", "-c", 'set -e; root=$1; . "$2"; note_open_gossip', "sh", root, script], check=True)
 
 
 @pytest.mark.parametrize(
@@ -33,12 +33,5 @@ def call(root: Path, script: str, function: str) -> None:
 )
 def test_only_a_host_of_an_earlier_release_is_noted(tmp_path: Path, files: dict[str, str], is_noted: bool) -> None:
     write(tmp_path, files)
-    call(tmp_path, "before-installation.sh", "note_open_gossip")
+    note_open_gossip(tmp_path)
     assert (tmp_path / "var/lib/consul-docker-host/former-choices/OPEN_GOSSIP").exists() is is_noted
-
-
-@pytest.mark.parametrize(("defaults", "sign"), [("ROLE=client\n", "#"), ("OPEN_GOSSIP=no\n", "")])
-def test_only_a_release_without_the_key_gets_it_as_a_comment(tmp_path: Path, defaults: str, sign: str) -> None:
-    write(tmp_path, {DEFAULTS: defaults, SETTINGS: 'ROLE=server\nOPEN_GOSSIP="yes"\n'})
-    call(tmp_path, "after-removal.sh", "prepare_former_release")
-    assert (tmp_path / SETTINGS).read_text() == f'ROLE=server\n{sign}OPEN_GOSSIP="yes"\n'
