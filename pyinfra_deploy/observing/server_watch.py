@@ -150,17 +150,14 @@ def read_view() -> View:
     view = View(leader=leader, is_leader=is_leader, peers=len(peers), voters=len(peers), healthy=None, address=address)
     if not leader:
         return view
-    # Hosts up to 0.6.0 drop the first report if it says "unhealthy", because its status then is 429.
-    if report := read_api("operator/autopilot/health")[0] or read_api("operator/autopilot/state")[0]:
+    if report := read_api("operator/autopilot/health")[0]:
         return _with_autopilot(view, report)
     return _with_gossip(view, peers, read_api("agent/members")[0] or ())
 
 
 def _with_autopilot(view: View, report: Mapping[str, Any]) -> View:
-    """Add either report of https://developer.hashicorp.com/consul/api-docs/operator/autopilot to a view."""
-    listed = report.get("Servers") or ()
-    servers = listed.values() if isinstance(listed, dict) else listed
-    voters = [each for each in servers if each.get("Voter") or each.get("Status") in {"leader", "voter"}]
+    """Add the report of https://developer.hashicorp.com/consul/api-docs/operator/autopilot to a view."""
+    voters = [each for each in report.get("Servers") or () if each.get("Voter")]
     down = tuple(str(each.get("Address")) for each in voters if each.get("Healthy") is False)
     return replace(view, voters=len(voters), healthy=bool(report.get("Healthy")), down=down)
 

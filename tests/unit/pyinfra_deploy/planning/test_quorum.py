@@ -20,7 +20,7 @@ DEPLOY = "./inv deploy --inventory fleet.py"
 ROLLBACK = "./inv deploy.rollback --inventory fleet.py"
 UPGRADE = {"packages": (PackageChange(name="consul", before="1.14.1", after="1.14.11"),), "restarts": ()}
 RELEASE = {"keeps_consul": True, "restarts": ("shop",)}
-KINDS = ("current", "drops 429", "no operator:read", "reads only its node")
+KINDS = ("current", "no operator:read", "reads only its node")
 
 
 @dataclass
@@ -63,13 +63,9 @@ class Cluster:
             "agent/self": {"Member": members[name]},
             "agent/members": list(members.values()),
         }
-        servers = [{"Address": f"{each}:8300", "Healthy": alive[each]} for each in self.peers]
-        whole = {"Healthy": all(alive.values())}
-        if self.kind in KINDS[:2] and self.has_leader():
-            by_id = {each["Address"]: each | {"Status": "voter"} for each in servers}
-            answers["operator/autopilot/state"] = whole | {"Servers": by_id}
-            if whole["Healthy"] or self.kind == "current":
-                answers["operator/autopilot/health"] = whole | {"Servers": [each | {"Voter": True} for each in servers]}
+        if self.kind == "current" and self.has_leader():
+            servers = [{"Address": f"{each}:8300", "Healthy": alive[each], "Voter": True} for each in self.peers]
+            answers["operator/autopilot/health"] = {"Healthy": all(alive.values()), "Servers": servers}
         return answers
 
     def has_leader(self):
@@ -153,7 +149,7 @@ def test_a_dead_server_that_autopilot_has_removed_still_counts(deploy, options):
     assert (done.order, "only 2 of 3 servers" in done.stopped) == ("", True)
 
 
-@pytest.mark.parametrize("kind", KINDS[:3])
+@pytest.mark.parametrize("kind", KINDS[:2])
 def test_an_unlisted_server_that_dies_during_the_deploy_stops_the_next_turn(deploy, kind):
     done = deploy(Cluster(dies_later="c", kind=kind), UPGRADE, "ab")
     assert (done.order, done.stopped.partition(":")[0]) == ("b", "stopped before server a")
