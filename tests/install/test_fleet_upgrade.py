@@ -4,11 +4,12 @@ import json
 
 import pytest
 
+from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT
 from consul_docker_host.testbed.shell import close_shells
 from tests.install.shop_site import DEPLOY, site
 from tests.support.documented import block_with
-from tests.support.packages import NAME
+from tests.support.packages import DIG, NAME
 from tests.support.releases import install_last_release
 
 pytestmark = [
@@ -22,7 +23,7 @@ __all__ = ["site"]  # pytest finds the fixture here
 
 ROLLBACK = "cdh deploy.rollback --inventory fleet.py"
 STATUS = "cdh deploy.status --inventory fleet.py --json"
-PROGRAM = f"find /usr/lib/{NAME} -name '*.py' | sort | xargs cat | sha256sum"
+PROGRAM = "find host_program -name '*.py' ! -name __main__.py | LC_ALL=C sort | xargs cat | sha256sum"
 STORED = f"cat /etc/default/{NAME} /opt/consul/node-id; docker volume ls --quiet"
 LOOP = block_with(ROOT / "docs/operate/runbook.md", "before-reboot")
 ALL_HOSTS = "10.0.0.1 10.0.0.2 10.0.0.3"
@@ -55,58 +56,78 @@ def versions(site, package=NAME):
     return on_all(site, ["dpkg-query", "--show", "--showformat=${Version}", package])
 
 
+def programs(site):
+    return on_all(site, f"cd /usr/lib/{NAME} && {PROGRAM}")
+
+
+def program_of(source):
+    return run(["sh", "-c", PROGRAM], cwd=source).stdout.strip()
+
+
 def lasting(site):
-    """Return what neither an upgrade nor a rollback may change, such as the start of the database."""
-    return on_all(site, STORED), site.containers("db-postgres-1", "{{.Id}} {{.State.StartedAt}}")
+    """Return what neither an upgrade nor a rollback may change."""
+    return {
+        "stored": on_all(site, STORED),
+        "container": site.containers("db-postgres-1", "{{.Id}} {{.State.StartedAt}}"),
+        "name": on_all(site, f"{DIG} db.service.consul"),
+        "first order": site.sql("SELECT item FROM orders WHERE id = 1"),
+    }
 
 
 @pytest.fixture(scope="module")
-def before(site, tmp_path_factory):
-    """Let the last release deploy two versions, and give the state of its hosts."""
-    source = install_last_release(tmp_path_factory.mktemp("release") / "source")
+def release(tmp_path_factory):
+    return install_last_release(tmp_path_factory.mktemp("release") / "source")
+
+
+@pytest.fixture(scope="module")
+def before(site, release):
+    """Let the last release deploy two versions, and give what must last."""
     site.shell("rm -r dist")
     for version in ("1.0.0", "1.0.1"):
-        site.shell(f"cdh build --version {version} && {DEPLOY}", source=source)
+        site.shell(f"cdh build --version {version} && {DEPLOY}", source=release)
     site.open_shop()
-    return {"program": on_all(site, PROGRAM), "lasting": lasting(site)}
+    assert programs(site) == [program_of(release)] * 3
+    found = lasting(site)
+    assert (found["name"], found["first order"]) == ([site.database.address()] * 3, ["teapot"])
+    return found
 
 
 def test_the_upgrade_fails_no_request_and_leaves_the_database_running(site, before):
+    """The shop resolves the database's name for each request, and `requests` looks for every order afterwards."""
     site.shell("cdh build --version 1.1.0")
     with site.requests("upgrade") as failed:
         site.shell(DEPLOY)
     assert failed == []
-    assert versions(site) == ["1.1.0"] * 3
-    assert not set(on_all(site, PROGRAM)) & set(before["program"])
-    assert lasting(site) == before["lasting"]
+    assert (versions(site), programs(site)) == (["1.1.0"] * 3, [program_of(ROOT)] * 3)
+    assert lasting(site) == before
 
 
 @pytest.mark.parametrize(("option", "version"), [("", "1.0.1"), ("--to 1.0.0", "1.0.0")])
-def test_a_fresh_checkout_rolls_back_to_a_package_that_the_last_release_has_kept(site, before, option, version):
+def test_a_fresh_checkout_rolls_back_to_a_package_that_the_last_release_has_kept(
+    site, release, before, option, version
+):
     checkout = site.new_checkout(version)
     with site.requests("rollback") as failed:
         site.shell(f"{ROLLBACK} {option}", checkout=checkout)
     assert failed == []
-    assert versions(site) == [version] * 3
-    assert {"program": on_all(site, PROGRAM), "lasting": lasting(site)} == before
+    assert (versions(site), programs(site)) == ([version] * 3, [program_of(release)] * 3)
+    assert lasting(site) == before
 
 
-def test_the_fleet_is_upgraded_again(site, before):
+def test_the_database_is_upgraded_again_while_its_server_has_the_last_release(site, before):
+    with site.requests("mixed versions") as failed:
+        site.shell(f"{DEPLOY} --limit 10.0.0.3")
+    assert failed == []
+    assert versions(site) == ["1.0.0", "1.0.0", "1.1.0"]
+    assert lasting(site) == before
+
+
+def test_the_other_hosts_follow_and_the_fleet_is_healthy(site, before):
     with site.requests("second upgrade") as failed:
         site.shell(DEPLOY)
     assert failed == []
     assert versions(site) == ["1.1.0"] * 3
-    assert lasting(site) == before["lasting"]
-
-
-def test_the_printed_command_closes_the_unconfigured_dnsmasq_that_the_last_release_left_open(site):
-    rows = json.loads(site.shell(STATUS, code=1).stdout)["hosts"]
-    with site.requests("closing dnsmasq") as failed:
-        for host, row in zip(hosts(site), rows, strict=True):
-            problem, _, remedy = row["reason"].partition(" -> ")
-            assert problem.startswith("dnsmasq: answers other machines")
-            host.run(remedy.partition(";")[0])
-    assert failed == []
+    assert lasting(site) == before
     assert json.loads(site.shell(STATUS).stdout)["ok"]
 
 
