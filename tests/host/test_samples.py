@@ -17,12 +17,17 @@ from consul_docker_host.image.manifest import read_manifest
 from consul_docker_host.repository.publish import Access, publish_dist
 from consul_docker_host.settings.load import load_settings
 from host_program import restarts, state
-from host_program.applications import compose, env_file, left_data, memory
-from host_program.applications.project import Application
+from host_program.applications import compose, env_file, left_data, memory, old_images, pulled_images, staging, way_back
+from host_program.applications.project import Application, read_list
 from host_program.cluster import acl, archive, join_token, manage, snapshot, store
+from host_program.consul import admission
+from host_program.consul.config import agent_config
 from host_program.consul.rendering import storage
 from host_program.consul.stored import identity
+from host_program.dns import dnsmasq_args
+from host_program.firewall import port_facts
 from host_program.settings import load_host, membership
+from pyinfra_deploy.facts import DATA_ID
 from pyinfra_deploy.inventory import data
 from pyinfra_deploy.inventory.content import content_digest, package_files
 from pyinfra_deploy.planning.rollback_goal import goals_of
@@ -71,6 +76,7 @@ DEFAULTS_OF = {
     "fb653f85/settings.toml": "0.5.0",
     "7ab1720e/settings.toml": "0.6.0",
     "73a5c0e0/settings.toml": "0.8.0",
+    "18bb9b71/settings.toml": "0.9.0",
 }
 
 
@@ -78,10 +84,15 @@ DEFAULTS_OF = {
 def test_a_copy_of_the_default_settings_loads(sample):
     settings = load_settings(DEFAULTS, sample)
     assert settings.package.version == DEFAULTS_OF[f"{sample.parent.name}/{sample.name}"]
-    assert (settings.consul.access, settings.consul.datacenter) == ("open", "dc1")
+    # From 0.9.0 on, each host chooses the level that suits its cluster.
+    access = "" if sample.parent.name == "18bb9b71" else "open"
+    assert (settings.consul.access, settings.consul.datacenter) == (access, "dc1")
 
 
-@opens(*(f"{commit}/rich.toml" for commit in ("7ecead3", "b12270f", "a5ff597", "5f246b5f", "fff1f3a2", "fb653f85")))
+RICH = ("7ecead3", "b12270f", "a5ff597", "5f246b5f", "fff1f3a2", "fb653f85", "18bb9b71")
+
+
+@opens(*(f"{commit}/rich.toml" for commit in RICH))
 def test_changed_settings_keep_their_values(sample):
     """The first release has write_access = "host" in place of access = "read"."""
     settings = load_settings(DEFAULTS, sample)
@@ -91,7 +102,13 @@ def test_changed_settings_keep_their_values(sample):
     assert [(each.name, len(each.checks)) for each in settings.services] == [("redis", 2), ("Web-1", 2)]
 
 
-@opens("fb653f85/cdh.toml")
+@opens("18bb9b71/rich.toml")
+def test_exceptions_from_the_safe_defaults_keep_their_values(sample):
+    settings = load_settings(DEFAULTS, sample)
+    assert (list(settings.package.harmless), settings.consul.open_gossip) == (["DEMO_PASSWORD"], "yes")
+
+
+@opens("fb653f85/cdh.toml", "18bb9b71/cdh.toml")
 def test_the_settings_of_a_new_project_load(sample):
     settings = load_settings(DEFAULTS, sample)
     assert (settings.overlay.directory, settings.consul.version) == ("files", "2.1")
@@ -106,29 +123,52 @@ def test_an_image_manifest_keeps_its_digest(sample):
     assert manifest.files["etc/consul.d"] == "d 0755 0:0"
 
 
+ARCHIVE = SAMPLES / "7ecead3/repository"
+
+
+def listed_in(served, channel="stable"):
+    index = served / f"apt/dists/{channel}/main/binary-all/Packages"
+    entries = Packages.iter_paragraphs(index.read_text().splitlines(), use_apt_pkg=False)
+    return {(each["Package"], each["Version"]): (each["Filename"], each["SHA256"]) for each in entries}
+
+
+def publish(work, served, site=""):
+    """Publish dist/ with the key of the served repository."""
+    key = shutil.copy(served / f"{NAME}-archive-keyring.asc", work.project)
+    (work.project / "cdh.toml").write_text(f'[repository]\nkey_file = "{key}"\n')
+    settings = load_settings(DEFAULTS, work.project / "cdh.toml")
+    access = Access(key=str(ARCHIVE / "throwaway-key.asc"), site=site)
+    publish_dist(work, settings, access, channel="", with_consul=False)
+
+
 @pytest.mark.needs("gpg", "gpg-agent", "gpgconf")
 @opens("7ecead3/repository")
 def test_a_repository_takes_a_new_package_and_keeps_its_own(sample, tmp_path):
     work = Workspace(own=tmp_path)
     shutil.unpack_archive(sample / "served.tar.gz", work.dist)
     served = work.dist / "repository"
-    index = served / "apt/dists/stable/main/binary-all/Packages"
-
-    def listed():
-        entries = Packages.iter_paragraphs(index.read_text().splitlines(), use_apt_pkg=False)
-        return {(each["Package"], each["Version"]): (each["Filename"], each["SHA256"]) for each in entries}
-
-    before = listed()
+    before = listed_in(served)
     assert len(before) == 2
-    key = shutil.copy(served / f"{NAME}-archive-keyring.asc", tmp_path)
-    (tmp_path / "cdh.toml").write_text(f'[repository]\nkey_file = "{key}"\n')
     write_deb(work.dist, "1.0")
-    settings = load_settings(DEFAULTS, tmp_path / "cdh.toml")
-    publish_dist(work, settings, Access(key=str(sample / "throwaway-key.asc")), channel="", with_consul=False)
-    assert set(listed()) == {(NAME, "0.1.0"), (f"{NAME}-archive-keyring", "0.1.0"), ("bench", "1.0")}
+    publish(work, served)
+    assert set(listed_in(served)) == {(NAME, "0.1.0"), (f"{NAME}-archive-keyring", "0.1.0"), ("bench", "1.0")}
     for package, (path, digest) in before.items():
-        assert listed()[package] == (path, digest)
+        assert listed_in(served)[package] == (path, digest)
         assert hashlib.sha256((served / "apt" / path).read_bytes()).hexdigest() == digest
+
+
+@pytest.mark.needs("gpg", "gpg-agent", "gpgconf", "rsync")
+@opens("18bb9b71/site.tar.gz")
+def test_a_site_keeps_its_promoted_version_and_does_not_take_the_withdrawn_one(sample, tmp_path):
+    work, site = Workspace(own=tmp_path), tmp_path / "site"
+    shutil.unpack_archive(sample, tmp_path)
+    work.dist.mkdir()
+    for version in ("1.1", "1.2"):
+        write_deb(work.dist, version)
+    publish(work, site, str(site))
+    assert set(listed_in(site)) == {("bench", "1.0"), ("bench", "1.2")}
+    assert set(listed_in(site, "testing")) == {("bench", "1.0")}
+    assert (site / "withdrawn.txt").read_text().split()[1:] == ["bench_1.1_all.deb"]
 
 
 @opens("5f246b5f/terraform.tfstate")
@@ -156,19 +196,33 @@ print(json.dumps({host.name: host.data.dict() for host in read_inventory(pathlib
 """
 
 
+def hosts_in(sample, directory):
+    argv = [sys.executable, "-c", READ_INVENTORY, str(shutil.copy(sample, directory / "fleet.py"))]
+    environment = {"PYTHONPATH": f"{ROOT}/packaging:{ROOT}", **Workspace().bytecode}
+    return json.loads(run(argv, env=environment).stdout)
+
+
 @opens("7ab1720e/fleet.py.txt")
 def test_an_inventory_keeps_its_hosts_and_their_data(sample, tmp_path):
-    argv = [sys.executable, "-c", READ_INVENTORY, str(shutil.copy(sample, tmp_path / "fleet.py"))]
-    environment = {"PYTHONPATH": f"{ROOT}/packaging:{ROOT}", **Workspace().bytecode}
-    ((name, given),) = json.loads(run(argv, env=environment).stdout).items()
+    ((name, given),) = hosts_in(sample, tmp_path).items()
     assert (name, given["ssh_user"], given["cdh_role"]) == ("10.213.2.2", "root", "server")
     assert (given["cdh_secure_cluster"], given["cdh_protect"], given["cdh_applications"]) == (True, True, ["shop"])
     assert data.mistakes(name, given) == []
 
 
+@opens("18bb9b71/fleet.py.txt")
+def test_an_inventory_keeps_its_fleet_and_the_host_of_its_database(sample, tmp_path):
+    hosts = hosts_in(sample, tmp_path)
+    applications = {name: given["cdh_applications"] for name, given in hosts.items()}
+    assert applications == {"10.213.2.2": ["shop"], "10.213.2.3": ["db", "shop"]}
+    for name, given in hosts.items():
+        assert (given["cdh_fleet"], given["cdh_install_missing"]) == ("shop-fleet", True)
+        assert data.mistakes(name, given) == []
+
+
 # The records of deploys. Each release has deployed 1.0.0 and then 1.1.0.
 
-RECORDS = ("7ab1720e/releases", "6ec8ff5d/releases", "73a5c0e0/releases")
+RECORDS = ("7ab1720e/releases", "6ec8ff5d/releases", "73a5c0e0/releases", "18bb9b71/releases")
 
 
 def history_in(directory):
@@ -183,7 +237,8 @@ def history_in(directory):
 def test_the_status_lists_the_recorded_deploys(sample):
     first, second = deploys_as_json(history_in(sample))
     suffix = "-2.el9" if sample.parent.name == "6ec8ff5d" else ""
-    same = {"who": "ada@laptop", "result": "served", "is_kept": True, "is_rollback": False}
+    who = "root@vm" if sample.parent.name == "18bb9b71" else "ada@laptop"
+    same = {"who": who, "result": "served", "is_kept": True, "is_rollback": False}
     assert first.items() >= {"version": f"1.0.0{suffix}", "is_installed": False, **same}.items()
     assert second.items() >= {"version": f"1.1.0{suffix}", "is_installed": True, **same}.items()
     assert "2027" < first["time"] < second["time"]
@@ -217,6 +272,15 @@ def test_the_record_knows_where_applications_and_their_data_are(sample):
     assert first.placement == {"s1": ("db",), "a": ("shop",), "b": ("shop",)}
     assert (first.required, first.pinned) == ({"db": (), "shop": ("API_KEY",)}, ("db", "shop"))
     assert (record.inventory, record.revision.is_sound, record.revision.shipped) == ("fleet.py", True, ("db", "shop"))
+
+
+@opens("18bb9b71/releases")
+def test_the_record_names_its_fleet_and_the_host_whose_id_the_data_has(sample, host):
+    record = history_in(sample).record
+    with_files(host, sample.with_name("database"))
+    (holding,) = record.data
+    assert (record.fleet, holding.application, holding.is_filled) == ("shop-fleet", "db", True)
+    assert holding.holders == {"10.213.2.6": host.file(DATA_ID).text.strip()} == {"10.213.2.6": "3a4d07b6a48a7865"}
 
 
 @opens("6ec8ff5d/releases")
@@ -285,6 +349,32 @@ def test_a_server_keeps_its_membership_and_its_identity(sample, host):
     assert all(uuid.UUID(store.read(found, name).strip()) for name in acl.MEMBER_FILES)
     machine = "e0b47344de964d149dca0d9dffb19cba 02:42:0a:d5:01:03"
     assert identity.recorded(found) == identity.Identity(machine, "server", "10.213.1.3")
+
+
+@opens("18bb9b71/server")
+def test_a_member_keeps_the_level_keys_and_its_token(sample, host):
+    found = with_files(host, sample)
+    assert (found.problems, found.values["ROLE"], found.values["CONSUL_ACCESS"]) == ((), "server", "keys")
+    derived = acl.keys_secret(store.read(found, membership.OPEN_TOKEN))
+    assert store.read_word(found, membership.KEYS_TOKEN) == derived == "d87a10da-b37b-434f-a64b-8ab5dbc9b5ee"
+
+
+@opens("18bb9b71/former-choices")
+def test_a_host_keeps_the_defaults_that_an_earlier_upgrade_has_kept(sample, host):
+    alone = with_files(host, sample)
+    assert admission.is_kept_open(alone, agent_config.read(alone))
+    assert state.DNSMASQ_EVERYWHERE.read(alone).strip() == dnsmasq_args.LEFT_OPEN
+    member = with_files(host, sample.with_name("server"))
+    assert member.values["CONSUL_ACCESS"] == "open"
+
+
+@opens("18bb9b71/ports")
+def test_the_guard_knows_the_fixed_and_the_random_port_of_an_application(sample, host):
+    found = with_files(host, sample)
+    ports = [(each.service, each.protocol, each.published, each.target) for each in port_facts.recorded(found)["shop"]]
+    assert ports == [("web", "tcp", "", "80"), ("web", "tcp", "5432", "80")]
+    seen = port_facts.last_seen(found)
+    assert (seen.address, seen.chosen) == ("10.213.2.3", [["ip", "tcp", "32768"]])
 
 
 @opens("5f246b5f/rotation.json")
@@ -381,3 +471,40 @@ def test_an_application_keeps_its_memory_and_its_secrets(sample, host):
     assert [image for _, has_served, idents in known.versions if has_served for image in idents] == images
     secrets = env_file.entries(host.file(shop.secrets).text)
     assert [(each.name, each.value) for each in secrets] == [("PASSWORD", password)]
+
+
+@opens("18bb9b71/database")
+def test_a_database_keeps_its_storage_and_the_label_of_its_container(sample, host):
+    db = Application(with_files(host, sample), "db")
+    known = memory.read(db)
+    assert [tuple(each) for each in known.storage] == [("postgres", "db_data", "/var/lib/postgresql/data", True)]
+    label = "92614ef179813d21049c0bc8deb2725e06b7ed66c0620e06e3bcf78c88241b7e"
+    assert known.labels["postgres"][2] == db.record().services["postgres"].digest == label
+
+
+@opens("18bb9b71/database")
+def test_a_host_knows_the_release_that_has_served_and_the_image_that_was_pulled_for_it(sample, host):
+    found = with_files(host, sample)
+    last = {name: memory.read(Application(found, name)).versions[-1] for name in ("db", "shop")}
+    assert old_images._former_release(found) == {name: key for name, (key, _, _) in last.items()}
+    ((_, name, ident),) = pulled_images.read(found)
+    assert (name, last["shop"][2]) == ("registry.example.com/shop:1", {name: ident})
+
+
+@opens("18bb9b71/interrupted")
+def test_an_interrupted_update_is_completed(sample, host):
+    shop = Application(with_files(host, sample), "shop")
+    pages = Path(shop.host.path(shop.directory), "pages")
+    assert {each.name: each.read_text() for each in pages.iterdir()} == {"a": "2\n", "b": "1\n"}
+    staging.settle(shop)
+    assert {each.name: each.read_text() for each in pages.iterdir()} == dict.fromkeys("abc", "2\n")
+    assert list(read_list(shop.host.path(shop.copied))) == ["compose.yaml", "pages/a", "pages/b", "pages/c"]
+    assert not state.APPLICATION_STAGED("shop").exists(shop.host)
+
+
+@opens("18bb9b71/interrupted")
+def test_a_version_that_has_not_served_keeps_its_way_back(sample, host):
+    found = with_files(host, sample)
+    upgraded = found._replace(built_in=found.built_in._replace(version="1.1.0"))
+    back = way_back.find(Application(upgraded, "shop"))
+    assert (back.version, back.command) == ("1.0.0", f"apt-get install --allow-downgrades {NAME}=1.0.0")
