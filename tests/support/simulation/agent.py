@@ -22,9 +22,8 @@ class Agent:
         return bool(self.host.role and self.cluster.leader)
 
     def api(self, path):
-        """Drop an answer with another status, as the hosts of 0.6.0 do."""
         status, body = self.cluster.get(self.host, path)
-        return {"value": body} if status == HTTPStatus.OK else {}
+        return {"value": body} if status in {HTTPStatus.OK, HTTPStatus.TOO_MANY_REQUESTS} else {}
 
     def itself(self):
         host = self.host

@@ -89,19 +89,12 @@ class Cluster:
                     "Servers": list(map(self._server, self.peers)),
                 }
                 return HTTPStatus.OK if self.is_healthy else HTTPStatus.TOO_MANY_REQUESTS, body
-            case ["operator", "autopilot", "state"]:
-                servers = {host.name: self._state(host) for host in self.peers}
-                return HTTPStatus.OK, {"Healthy": self.is_healthy, "Servers": servers}
             case ["catalog", "services"]:
                 (name,) = re.findall(r'== "(.*)"', query)
                 return HTTPStatus.OK, {name: []} if any(name in host.containers for host in self.members) else {}
             case ["catalog", "service", name]:
                 return HTTPStatus.OK, [{"Node": host.name} for host in self.members if name in host.containers]
         raise NotImplementedError(path)
-
-    def _state(self, host: Host) -> dict:
-        status = "leader" if host is self.leader else "voter"
-        return {"Name": host.name, "Address": _raft_address(host), "Healthy": host.is_up, "Status": status}
 
     def _server(self, host: Host) -> dict:
         identity = {"ID": host.name, "Name": host.name, "Address": _raft_address(host)}
