@@ -28,6 +28,7 @@ SCREEN_COLUMNS, SCREEN_LINES = 80, 26
         ["apply", "--late"],
         ["apply", "--render", "x"],
         ["apply", "--start-empty"],
+        ["apply", "--accept-data"],
         ["apply", "--start-empty", "shop", "x"],
         ["check", "--yaml"],
         ["docker-dns"],
