@@ -35,7 +35,6 @@ class CopyPlan:
         self.written: list[str] = []
         self.differences: list[Difference] = []
         self._databases: dict[str, str] = {}
-        self._again = f"systemctl restart {application.unit}"
         excluded = read_text(f"{shipped}.exclude").splitlines()
         for name in sorted(self.former.keys() - self.wanted.keys()):
             if data_files.is_excluded(name, excluded):
@@ -65,9 +64,9 @@ class CopyPlan:
             self._report_database(database, "although the package has dropped it")
         elif self.is_unchanged(name) and not self.former[name].startswith(FOUND):
             self.removed.add(name)
-        elif os.path.lexists(path):
+        elif os.path.lexists(path) and not self._is_writable(path):
             text = f"keeps {path}, which the package has dropped, because this host has written it"
-            self.differences.append(Difference(text, f"if nothing needs it: rm {quote(path)}", path))
+            self.differences.append(Difference(text, f"if nothing needs it: {self._set_aside(path)}", path))
 
     def _plan_file(self, name: str) -> None:
         path, entry, former = self.path(name), self.wanted[name], self.former.get(name)
@@ -91,13 +90,12 @@ class CopyPlan:
         """Keep what may be a container's data. Any other file would make the new version run with a wrong one."""
         if not is_writable:
             reason = f"{path} did not come from the package, which has another version of it"
-            raise StartError(reason, f"{self._move_away(path)} && {PROGRAM} apply")
+            raise StartError(reason, self._set_aside(path))
         text = f"keeps {path} in place of the package's version, because the package did not install it"
-        self._report(text, path, f"to use the package's version: {self._move_away(path)} && {self._again}")
+        self._report(text, path, f"to use the package's version: {self._set_aside(path)}")
 
     def _report_database(self, path: str, detail: str) -> None:
-        stop = f"systemctl stop {self._application.unit}"
-        remedy = f"to give up this host's database: {stop} && {self._move_away(path)} && {PROGRAM} apply"
+        remedy = f"to give up this host's database: {self._set_aside(path)}"
         self._report(f"keeps its {self._databases[path]} database in {path}, {detail}", path, remedy)
 
     def _report(self, text: str, path: str, otherwise: str) -> None:
@@ -106,9 +104,9 @@ class CopyPlan:
         if difference not in self.differences:
             self.differences.append(difference)
 
-    @staticmethod
-    def _move_away(path: str) -> str:
-        return f"mv {quote(path)} {quote(free_name(path))}"
+    def _set_aside(self, path: str) -> str:
+        move = f"mv {quote(path)} {quote(free_name(path))}"
+        return f"systemctl stop {self._application.unit} && {move} && {PROGRAM} apply"
 
     def _is_writable(self, path: str) -> bool:
         return any(is_below(path, top) for top in self._writable)

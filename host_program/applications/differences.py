@@ -41,11 +41,7 @@ def of_definitions(application: Application, config: Config, options: Collection
                 continue
             remedy = f"to create it again: {stop} && docker network rm {name} && {again}"
             if kind == "volume":
-                users = f"docker ps --all --quiet --filter volume={name} | xargs -r docker rm"
-                remedy = (
-                    "restore its definition in the package; or to create it again, which deletes its data:"
-                    f" {stop} && {users} && docker volume rm {name} && {again}"
-                )
+                remedy = "restore its definition in the package, or give the volume another name there"
             yield Difference(f"the {kind} {name} differs from the Compose file in {keys}", remedy)
 
 

@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-import os
-
 from host_program import state
 from host_program.applications import compose, directory, mounts, project, selection, serving, storage
 from host_program.applications.compose import StartError
-from host_program.applications.empty_storage import Successor
+from host_program.applications.empty_storage import Successor, has_run, name_in_project
 from host_program.applications.mounts import Mount
 from host_program.applications.project import Application
 
@@ -18,7 +16,7 @@ def keep_until_replaced(application: Application, former: list[Mount]) -> None:
     shipped, started = project.shipped(host), project.started(host)
     if application.name in shipped:
         return
-    data = [each.source for each in former if storage.holds_data(application, each.source)]
+    data = [each for each in former if storage.holds_data(application, each.source)]
     for name in (each for each in shipped if data and each not in started):
         if selection.is_selected(host, name):
             _try_successor(application, Application(host, name))
@@ -38,12 +36,13 @@ def _try_successor(application: Application, other: Application) -> None:
         raise StartError(f"it keeps running until {other.name} can start: {error.reason}", error.remedy) from None
 
 
-def _refuse_unselected(application: Application, name: str, data: list[str]) -> None:
+def _refuse_unselected(application: Application, name: str, data: list[Mount]) -> None:
     """Compare by the package's index, because this host need not have the other application's secrets and images."""
-    host, top = application.host, application.host.path(application.directory)
-    volumes = {f"volume {each.removeprefix(f'{application.name}_')}" for each in data}
-    paths = {f"./{os.path.relpath(each, top)}" if mounts.is_below(each, top) else each for each in data}
-    if (volumes | paths).intersection(project.read_index(host).get(name, {}).get("data", ())):
+    host = application.host
+    entry = project.read_index(host).get(name, {})
+    images = entry.get("images", {})
+    services = {each.service for each in data if name_in_project(application, each.source) in entry.get("data", ())}
+    if services and (services & images.keys() or any(has_run(application, each) for each in images.values())):
         raise StartError(
             f"it keeps running, because {name} may be its new name, and no setting names {name} for this host",
             f"to start {name} here: {selection.start_command(host, name)};"

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import hashlib
+import itertools
 import os
 from collections.abc import Iterator
 
@@ -29,6 +30,20 @@ def files_below(path: str) -> Iterator[str]:
     for parent, directories, names in os.walk(path):
         links = (name for name in directories if os.path.islink(os.path.join(parent, name)))
         yield from (os.path.join(parent, name) for name in (*names, *links))
+
+
+def is_up_to_date(copy: str, original: str) -> bool:
+    """Return whether a copy has every file and directory of the original, and none in an older version."""
+    below = (
+        os.path.join(parent, name) for parent, *entries in os.walk(original) for names in entries for name in names
+    )
+    try:
+        return all(
+            os.lstat(path).st_mtime_ns <= os.lstat(copy + path.removeprefix(original)).st_mtime_ns
+            for path in itertools.chain([original], below)
+        )
+    except OSError:
+        return False
 
 
 def database_at(path: str) -> str:

@@ -11,6 +11,11 @@ from host_program.system.output import PROGRAM
 ANONYMOUS = re.compile("[0-9a-f]{64}")
 # Sockets, devices and the host's own state, which people often mount without :ro.
 NO_DATA = re.compile(r"/(dev|proc|sys|run|var/run)(/.*)?|/etc/(localtime|timezone)|.*\.sock(et)?")
+# Log shippers, monitors and backup tools mount these. A directory in one of them may well be an application's.
+OF_HOST = re.compile(
+    r"/?|/(boot|etc|tmp|usr|var)|/usr/lib(/modules)?|/var/(cache|lib|log|log/journal|spool|tmp)"
+    r"|/var/lib/docker(/containers|/volumes)?"
+)
 # The label of a service that names the paths in its containers whose files may be lost.
 DISPOSABLE = f"{PROGRAM}.disposable"
 TEMPORARY = ("/run", "/tmp", "/var/run", "/var/tmp")  # noqa: S108 - nothing is written there
@@ -36,6 +41,11 @@ def name_of(source: str) -> str:
     return source if source.startswith("/") else f"the volume {source}"
 
 
+def _may_be_data(source: str) -> bool:
+    is_emptied_at_boot = is_below(source, "/tmp")  # noqa: S108 - nothing is written there
+    return not (NO_DATA.fullmatch(source) or OF_HOST.fullmatch(source) or is_emptied_at_boot)
+
+
 def of_container(container: dict[str, Any]) -> list[dict[str, Any]]:
     """Return the mounts that have a container's data. A job has none in an anonymous volume, which a prune deletes."""
     labels, settings = container["Config"].get("Labels") or {}, container.get("HostConfig") or {}
@@ -45,6 +55,6 @@ def of_container(container: dict[str, Any]) -> list[dict[str, Any]]:
         mount
         for mount in container.get("Mounts") or ()
         if mount.get("RW") and mount["Type"] in {"bind", "volume"} and not is_disposable(labels, mount["Destination"])
-        if not (NO_DATA.fullmatch(source := source_of(mount)) or is_below(source, "/tmp"))  # noqa: S108 - a boot empties it
+        if _may_be_data(source := source_of(mount))
         if not (is_job and ANONYMOUS.fullmatch(source))
     ]

@@ -4,6 +4,7 @@ import json
 
 import pytest
 
+from tests.host.applications.remedy_kit import commands_of
 from tests.install import compose_kit
 from tests.install.compose_kit import COPIES, ELSEWHERE, SECRETS, Site, lines_of
 from tests.support.packages import NAME, wait_for_consul
@@ -75,8 +76,8 @@ def started(site, container):
     return site.host.output(f"docker inspect --format '{{{{.Id}}}} {{{{.State.StartedAt}}}}' {container}")
 
 
-def move_data(site, remedy):
-    site.host.run(remedy.partition("to move the data: ")[2].partition("; to start without")[0], seconds=180)
+def copy_data(site, remedy):
+    site.host.run(remedy.partition("to copy the data: ")[2].partition("; to start without")[0], seconds=180)
 
 
 def images(site):
@@ -89,7 +90,7 @@ def test_a_project_is_not_taken_over_while_its_database_is_in_the_former_directo
     wait_for_consul(site.host)
     found = site.wait_for("broken", "at /data, while its data is in /root/shop/data")
     assert started(site, "shop-db-1") == before
-    move_data(site, found["remedy"])
+    copy_data(site, found["remedy"])
 
 
 def test_the_database_of_the_package_does_not_replace_that_of_the_host(site):
@@ -174,7 +175,7 @@ def test_a_variable_of_compose_that_has_no_effect_is_reported(site):
     site.wait_for("warn", "serves, but ignores COMPOSE_FILE")
 
 
-def test_a_release_that_renames_a_volume_leaves_the_former_version_serving_until_the_remedy_has_moved_it(site):
+def test_a_release_that_renames_a_volume_leaves_the_former_version_serving_until_the_remedy_has_copied_it(site):
     apply(site, "")
     before = started(site, "shop-db-1")
     renamed = SHOP.replace("kept:/", "pgdata:/").replace("{kept:", "{pgdata:")
@@ -182,7 +183,7 @@ def test_a_release_that_renames_a_volume_leaves_the_former_version_serving_until
     assert "db would start with empty storage at /kept, while its data is in the volume shop_kept" in output
     remedy = site.wait_for("broken", "the former version still serves")["remedy"]
     assert started(site, "shop-db-1") == before
-    move_data(site, remedy)
+    copy_data(site, remedy)
     site.wait_for("ok")
     assert read(site, "/kept/table") == "rows"
     assert "shop_pgdata" in site.host.output("docker inspect --format '{{.Mounts}}' shop-db-1")
@@ -204,17 +205,20 @@ def test_only_images_from_before_the_previous_version_are_removed(site):
 
 
 @pytest.mark.long
-def test_a_renamed_application_serves_under_its_former_name_until_the_remedy_has_moved_its_data(site):
+def test_a_renamed_application_serves_under_its_former_name_until_the_remedy_has_copied_its_data(site):
     before = started(site, "shop-db-1")
     (site.project / "shop").rename(site.project / "store")
     output = site.install("2.0.0", {}, [STORE])
     assert "db would start with empty storage at /kept, while shop's data is in the volume shop_pgdata" in output
     assert started(site, "shop-db-1") == before
     assert site.host.address() in site.host.output("dig +short web.service.consul").split()
-    move_data(site, site.wait_for("broken", "empty storage", name="store")["remedy"])
+    copy_data(site, site.wait_for("broken", "empty storage", name="store")["remedy"])
     assert (read(site, "/kept/table", "store-db-1"), read(site, "/data/base/1", "store-db-1")) == ("rows", "today")
-    assert lines_of(site.host, "data") == []
     site.wait_for("ok", name="store")
+    for each in lines_of(site.host, "data"):
+        site.host.run(commands_of(each["remedy"], "to delete it") or "rm -r /root/shop/data")
+    assert lines_of(site.host, "data") == []
+    assert (read(site, "/kept/table", "store-db-1"), read(site, "/data/base/1", "store-db-1")) == ("rows", "today")
 
 
 @pytest.mark.long
@@ -234,12 +238,12 @@ def test_the_volume_of_an_image_stays_with_its_service_and_moves_to_a_named_one(
     versions = {
         "3.1.0": ("services: {db: {image: store, init: false}}", "store serves"),
         "3.2.0": ("services: {pg: {image: store}}", "first mount a named volume at /rows"),
-        "3.3.0": ("{services: {pg: {image: store, volumes: ['rows:/rows']}}, volumes: {rows: {}}}", "mv --backup"),
+        "3.3.0": ("{services: {pg: {image: store, volumes: ['rows:/rows']}}, volumes: {rows: {}}}", "to copy the data"),
     }
     for version, (compose, said) in versions.items():
         assert said in site.install(version, {"store/compose.yaml": compose}, ["store"])
         assert read(site, "/rows/table", "store-db-1") == "rows"
-    move_data(site, site.wait_for("broken", "empty storage", name="store")["remedy"])
+    copy_data(site, site.wait_for("broken", "empty storage", name="store")["remedy"])
     assert read(site, "/rows/table", "store-pg-1") == "rows"
 
 

@@ -216,6 +216,10 @@ def test_an_updated_host_equals_a_new_one_or_check_has_a_remedy_that_makes_it_so
     if EDITS[name].reported and updated[name] != fresh[name]:
         (line,) = own_lines(lines, name)
         assert (line["state"], EDITS[name].reported in line["text"]) == ("warn", True)
+        if "the volume" in line["text"]:
+            # Only a release can give a volume another name, and no command may delete its data.
+            assert line["remedy"].endswith("give the volume another name there")
+            return
         outcome.updated.run(line["remedy"].rpartition(": ")[2], seconds=120)
         outcome.updated.wait_until(lambda: own_lines(lines_of(outcome.updated), name)[-1]["state"] == "ok", 30)
         updated, lines = observe(outcome.updated, name), lines_of(outcome.updated)

@@ -139,7 +139,7 @@ def test_a_release_that_renames_the_volume_stops_the_deploy_and_its_printed_comm
     assert "postgres would start with empty storage at /var/lib/postgresql/data" in printed
     assert (failed, site.containers("db-postgres-1", "{{.Id}} {{.State.StartedAt}}")) == ([], database)
     orders = set(site.sql("SELECT id, item FROM orders"))
-    site.database.run(printed.partition("to move the data: ")[2].partition("; to start without")[0], seconds=180)
+    site.database.run(printed.partition("to copy the data: ")[2].partition("; to start without")[0], seconds=180)
     site.shell(DEPLOY)
     assert orders <= set(site.sql("SELECT id, item FROM orders"))
     assert "db_pgdata" in site.database.output("docker inspect --format {{.Mounts}} db-postgres-1")

@@ -11,7 +11,7 @@ from consul_docker_host.compose.ports import Binding, check_bindings, conflicts,
 from consul_docker_host.compose.project import Project
 from consul_docker_host.compose.rules import check_project
 from consul_docker_host.compose.validator import without_new_keys
-from consul_docker_host.compose.variables import VARIABLE, substitute
+from consul_docker_host.compose.variables import VARIABLE, as_far_as_known, substitute
 from consul_docker_host.core.errors import BuildError, Mistakes
 from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.package.application_names import check_names, name_warnings
@@ -201,6 +201,10 @@ def _index_entry(application: Application, project: Project) -> dict[str, object
         "variables": host_variables(project, _values(application)),
         "defaults": list(application.variables),
         "data": _data(application, project),
+        "images": {
+            name: as_far_as_known(service.get("image").text, _values(application))
+            for name, service in project.services.items()
+        },
         **({"data_per_host": True} if application.data_per_host else {}),
         **({"secret_owners": dict(application.secret_owners)} if application.secret_owners else {}),
     }

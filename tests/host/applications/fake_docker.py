@@ -144,7 +144,7 @@ class FakeDocker:
 
     def _up(self, project, additions):
         for name, service in project["services"].items():
-            labels = additions[name]["labels"]
+            labels = service.get("labels", {}) | additions[name]["labels"]
             former = self.containers.get(f"{project['name']}-{name}-1", {"Config": {"Labels": {}}})
             if former["Config"]["Labels"].get(compose.DIGEST) != labels[compose.DIGEST]:
                 self.events.append(f"create {name}")
@@ -164,14 +164,17 @@ class FakeDocker:
             return mount | {"Source": given["source"]}
         # A service keeps its anonymous volume from one container to the next.
         anonymous = hashlib.sha256(f"{project['name']} {service} {given['target']}".encode()).hexdigest()
-        name = project["volumes"][given["source"]]["name"] if "source" in given else anonymous
-        return mount | {"Name": name, "Source": self.add_volume(name)}
+        volume = project["volumes"][given["source"]] if "source" in given else {"name": anonymous, "external": True}
+        name, options = volume["name"], volume.get("driver_opts")
+        path = self.add_volume(name, "" if volume.get("external") else project["name"], options)
+        return mount | {"Name": name, "Source": options["device"] if options and options.get("o") == "bind" else path}
 
-    def add_volume(self, name):
+    def add_volume(self, name, project="", options=None):
         """Create a volume, and return its directory."""
         path = self.root / "volumes" / name
         path.mkdir(parents=True, exist_ok=True)
-        self.volumes.setdefault(name, {"Name": name, "Driver": "local", "Mountpoint": str(path)})
+        given = {"Labels": {held.PROJECT: project} if project else None, "Options": options}
+        self.volumes.setdefault(name, {"Name": name, "Driver": "local", "Mountpoint": str(path), **given})
         return str(path)
 
     def _end(self, project, words, options):

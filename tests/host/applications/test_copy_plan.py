@@ -96,7 +96,7 @@ def test_another_file_in_the_way_stops_the_update(host, name, writable):
 def test_a_file_that_the_host_had_with_the_packages_content_is_not_deleted(host):
     write(host, {"d/upload": "1"})
     assert update(host, {"d/upload": "1"}) == []
-    assert len(update(host, {})) == 1
+    assert update(host, {}) == []
     assert copied(host) == {"d/upload": "1"}
 
 

@@ -1,18 +1,17 @@
-"""No release and no takeover puts a service on empty storage where it had data, and the advice moves that data."""
+"""No release and no takeover puts a service on empty storage where it had data, and the advice copies that data."""
 
 import json
 import re
-import subprocess
-from pathlib import Path
+import time
 
 import pytest
 
 from host_program.applications import left_data, project, storage, unit
-from host_program.applications.compose import StartError
 from host_program.applications.project import Application
 from host_program.health.checks.data import probe_left_data
 from host_program.settings import load_host
 from tests.host.applications.kit import COPY, DATA, SHIPPED, VOLUME, ship
+from tests.host.applications.remedy_kit import fill, follow, path_in, refusal
 
 VOLUMES = {"volumes": {"rows": {}, "new": {}}}
 NEW = VOLUME | {"source": "new"}
@@ -32,42 +31,6 @@ def version(host, release):
     return start
 
 
-def path_in(docker, container="shop-web-1", target="/rows"):
-    return Path(
-        next(each["Source"] for each in docker.containers[container]["Mounts"] if each["Destination"] == target)
-    )
-
-
-def fill(docker, *where, name="row", text="order 1"):
-    path = path_in(docker, *where) / name
-    path.parent.mkdir(parents=True, exist_ok=True)
-    path.write_text(text)
-
-
-def refusal(docker, start):
-    """Return the error of a start, which must have left the containers alone."""
-    before = json.dumps(docker.containers)
-    docker.events.clear()
-    with pytest.raises(StartError) as caught:
-        start()
-    assert [each for each in docker.events if not each.startswith("pull")] == []
-    assert json.dumps(docker.containers) == before
-    return caught.value
-
-
-def follow(docker, remedy):
-    """Run the commands of a remedy that work on volumes and files."""
-    commands = remedy.removeprefix("to move the data: ").partition(";")[0]
-    for name in re.findall(r"docker volume create (?:--label \S+ )+(\S+)", commands):
-        commands = commands.replace(
-            f"$(docker volume inspect --format {{{{.Mountpoint}}}} {name})", docker.add_volume(name)
-        )
-    steps = [step for step in commands.split(" && ") if re.match("mv|mkdir", step)]
-    assert steps
-    # The fake Docker has replaced subprocess.run.
-    assert subprocess.call(["sh", "-c", " && ".join(steps)]) == 0
-
-
 @pytest.mark.parametrize(
     ("old", "new"),
     [
@@ -80,7 +43,9 @@ def follow(docker, remedy):
         (VOLUME, NEW | {"target": "/var/rows"}),
     ],
 )
-def test_a_release_with_other_storage_waits_until_the_data_is_moved_and_so_does_its_rollback(docker, version, old, new):
+def test_a_release_with_other_storage_waits_until_the_data_is_copied_and_so_does_its_rollback(
+    docker, version, old, new
+):
     version(old)
     fill(docker)
     error = refusal(docker, lambda: version(new))
@@ -89,7 +54,9 @@ def test_a_release_with_other_storage_waits_until_the_data_is_moved_and_so_does_
     application = version(new)
     assert (path_in(docker, target=new["target"]) / "row").read_text() == "order 1"
     assert left_data.of_application(application) == []
-    assert "empty storage at /rows" in refusal(docker, lambda: version(old)).reason
+    fill(docker, "shop-web-1", new["target"], name="later")
+    what = "empty storage" if old == ANONYMOUS else "an older copy of its data"
+    assert f"{what} at /rows" in refusal(docker, lambda: version(old)).reason
 
 
 @pytest.mark.parametrize("new", [(), (ANONYMOUS,), ({"type": "tmpfs", "target": "/rows"},)])
@@ -99,7 +66,7 @@ def test_a_release_that_takes_the_storage_away_is_refused(docker, version, new):
     error = refusal(docker, lambda: version(*new))
     assert error.reason == "web would start with empty storage at /rows, while its data is in the volume shop_rows"
     assert error.remedy == (
-        "to move the data, first mount a named volume at /rows in the Compose file;"
+        "to keep the data, first mount a named volume at /rows in the Compose file;"
         " to start without that data: consul-docker-host apply --start-empty shop"
     )
 
@@ -154,6 +121,8 @@ def test_a_rollback_does_not_return_to_the_copy_that_was_left_behind(host, docke
     docker.add_volume("shop_new")
     host.write("volumes/shop_new/row", "order 1")
     version(NEW)
+    # The clock of file systems advances in steps of some milliseconds.
+    time.sleep(0.02)
     fill(docker, text="order 2")
     error = refusal(docker, lambda: version(VOLUME))
     assert "an older copy of its data at /rows" in error.reason
@@ -193,6 +162,28 @@ def test_a_release_that_keeps_the_data_or_declares_it_disposable_starts(docker, 
     assert "create web" in docker.events
 
 
+@pytest.mark.parametrize("path", ["/rows", "/rows/cache"])
+def test_a_rollback_may_give_up_what_the_running_version_declares_disposable(docker, version, path):
+    version(VOLUME)
+    fill(docker)
+    outer = [VOLUME] * (path != "/rows")
+    version(*outer, NEW | {"target": path}, labels={DISPOSABLE: path})
+    fill(docker, "shop-web-1", path, name="cached")
+    version(VOLUME)
+    assert content_of(docker) == ["row"]
+
+
+def test_the_running_versions_label_counts_only_for_its_service_and_path(docker, version):
+    others = {"db": {"image": "db:1", "labels": {DISPOSABLE: "/rows"}}}
+    version(VOLUME, labels={DISPOSABLE: "/rows/cache"}, others=others)
+    fill(docker)
+    assert "empty storage at /rows" in refusal(docker, lambda: version(NEW, others=others)).reason
+
+
+def content_of(docker):
+    return [each.name for each in path_in(docker).iterdir()]
+
+
 def test_storage_with_only_the_packages_files_or_temporary_ones_may_change(docker, version):
     version(BIND, VOLUME | {"target": "/tmp"}, files={"data/site.conf": "1"})
     fill(docker, "shop-web-1", "/tmp")
@@ -209,7 +200,7 @@ def test_a_rollback_needs_no_mount_that_only_the_later_version_had(docker, versi
 
 
 @pytest.mark.parametrize("old", ["root/shop/data", "srv/shop"])
-def test_a_running_project_is_not_taken_over_until_its_files_are_moved(host, docker, version, old):
+def test_a_running_project_is_not_taken_over_until_its_files_are_copied(host, docker, version, old):
     host.write(f"{old}/upload.png", "picture")
     mount = {"Type": "bind", "Source": f"{host.root}/{old}", "Destination": "/data", "RW": True}
     docker.add_container("web", "web:1", mounts=[mount])
@@ -239,18 +230,20 @@ def rename(host, docker, version):
     fill(docker)
     fill(docker, "shop-web-1", "/data")
 
-    def replace(setting="APPLICATIONS=all", mounts=(VOLUME, DATA), volume=None, **web):
+    def replace(setting="APPLICATIONS=all", mounts=(VOLUME, DATA), volume=None, service="web", image="web:1", **web):
         (host.root / f"{SHIPPED}.files").unlink(missing_ok=True)
         host.configure(f"{setting}\n")
-        services = {"web": {"image": "web:1", "volumes": mounts, **web}}
-        ship(host, {"compose.yaml": json.dumps({"services": services, "volumes": {"rows": volume or {}}})}, "store")
-        host.write(f"{project.SHIPPED[1:]}/index.json", '[{"name": "store", "data": ["volume rows"]}]')
+        services = {service: {"image": image, "volumes": mounts, **web}}
+        volumes = {"rows": volume or {}, "new": {}}
+        ship(host, {"compose.yaml": json.dumps({"services": services, "volumes": volumes})}, "store")
+        entry = {"name": "store", "data": ["volume rows"], "images": {service: image}}
+        host.write(f"{project.SHIPPED[1:]}/index.json", json.dumps([entry]))
         return [Application(load_host(str(host.root)), name) for name in ("shop", "store")]
 
     return replace
 
 
-def test_a_renamed_application_keeps_serving_under_its_former_name_until_its_data_is_moved(host, docker, rename):
+def test_a_renamed_application_keeps_serving_under_its_former_name_until_its_data_is_copied(host, docker, rename):
     shop, store = rename()
     assert "it keeps running until store can start" in refusal(docker, lambda: unit.start(shop)).reason
     assert probe_left_data(shop.host, is_root=True)[0].text.startswith("shop is not removed: it keeps running")
@@ -261,7 +254,78 @@ def test_a_renamed_application_keeps_serving_under_its_former_name_until_its_dat
     unit.start(store)
     assert list(docker.containers) == ["store-web-1"]
     assert (host.read("volumes/store_rows/row"), host.read(f"{COPY}/store/data/row")) == ("order 1", "order 1")
-    assert probe_left_data(shop.host, is_root=True) == ()
+    assert [each.text for each in probe_left_data(shop.host, is_root=True)] == [
+        f"shop has left data in {each}" for each in ("the volume shop_rows", f"{host.root}/{COPY}/shop/data")
+    ]
+
+
+def test_an_application_that_gets_its_former_name_back_does_not_return_to_the_older_copy(host, docker, rename, version):
+    shop, store = rename()
+    follow(docker, refusal(docker, lambda: unit.start(store)).remedy)
+    unit.start(shop)
+    unit.start(store)
+    fill(docker, "store-web-1", name="later")
+    (host.root / f"{store.shipped[1:]}.files").unlink()
+    error = refusal(docker, lambda: version(VOLUME, DATA))
+    assert "an older copy of its data at /rows, while store's data" in error.reason
+    assert "it keeps running until shop can start" in refusal(docker, lambda: unit.start(store)).reason
+    follow(docker, error.remedy)
+    unit.start(store)
+    unit.start(shop)
+    assert sorted(content_of(docker)) == ["later", "row"]
+
+
+def test_a_new_name_gets_the_present_data_and_not_the_original_of_an_earlier_copy(host, docker, rename, version):
+    follow(docker, refusal(docker, lambda: version(NEW, DATA)).remedy)
+    version(NEW, DATA)
+    fill(docker, text="order 2")
+    store = rename()[1]
+    follow(docker, refusal(docker, lambda: unit.start(store)).remedy)
+    assert host.read("volumes/store_rows/row") == "order 2"
+
+
+def test_a_renamed_application_may_give_up_what_its_former_name_declared_disposable(docker, rename, version):
+    version(VOLUME, DATA, labels={DISPOSABLE: "/rows /data"})
+    for each in rename():
+        unit.start(each)
+    assert list(docker.containers) == ["store-web-1"]
+
+
+@pytest.mark.parametrize("is_removed", [False, True])
+@pytest.mark.parametrize("keys", [{"service": "front", "image": "web:2", "mounts": [NEW]}, {"image": "db:1"}])
+def test_a_new_name_is_recognised_by_its_image_or_by_its_service_and_storage(docker, rename, keys, is_removed):
+    if is_removed:
+        unit.start(rename("APPLICATIONS=none")[0])
+    store = rename(**keys)[1]
+    assert "while shop's data is in the volume shop_rows" in refusal(docker, lambda: unit.start(store)).reason
+
+
+@pytest.mark.parametrize("keys", [{"service": "front"}, {"image": "db:1"}])
+def test_the_former_name_stays_without_a_setting_although_the_service_or_the_image_is_renamed(docker, rename, keys):
+    shop, _ = rename("", **keys)
+    assert "store may be its new name" in refusal(docker, lambda: unit.start(shop)).reason
+
+
+@pytest.mark.parametrize(
+    ("setting", "keys"),
+    [
+        ("APPLICATIONS=all", {"service": "wiki"}),
+        ("APPLICATIONS=all", {"mounts": [NEW]}),
+        ("", {"service": "wiki"}),
+    ],
+)
+def test_an_unrelated_application_replaces_others_that_have_data_at_the_same_path(
+    host, docker, rename, version, setting, keys
+):
+    dropped = [version(VOLUME, name=name) for name in ("blog", "forum")]
+    for each in dropped:
+        fill(docker, f"{each.name}-web-1")
+        (host.root / f"{each.shipped[1:]}.files").unlink()
+    shop, store = rename(setting, image="db:1", **keys)
+    for each in (*dropped, shop, store):
+        unit.start(Application(store.host, each.name))
+    assert [name.partition("-")[0] for name in docker.containers] == ["store"] * bool(setting)
+    assert [host.read(f"volumes/{name}_rows/row") for name in ("blog", "forum", "shop")] == ["order 1"] * 3
 
 
 def test_a_renamed_application_that_is_to_start_empty_replaces_the_former_one(host, docker, rename):

@@ -5,7 +5,7 @@ import json
 import pytest
 
 from host_program import state
-from host_program.applications import left_data
+from host_program.applications import left_data, spare
 from tests.host.applications.kit import COPY, DATA, VOLUME, remove
 
 
@@ -83,7 +83,7 @@ def test_left_data_is_unknown_while_docker_does_not_answer(host, docker, release
     application = release(volumes=[VOLUME])
     host.write("volumes/shop_rows/row", "1")
     remove(host, docker, application)
-    monkeypatch.setattr(left_data.docker, "ask_socket", lambda *_, **__: None)
+    monkeypatch.setattr(spare.docker, "ask_socket", lambda *_, **__: None)
     (warning,) = left_data.warnings(application.host)
     assert warning.text == "applications may have left data: Docker does not answer"
     assert "rm" not in warning.remedy

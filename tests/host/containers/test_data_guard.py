@@ -115,6 +115,7 @@ def test_a_missing_share_is_noticed_although_the_share_takes_no_mark(start, tmp_
         {"labels": {"consul-docker-host.disposable": "/data"}},
         {"mount": DISK | {"RW": False}},
         {"mount": DISK | {"Source": "/run/db"}},
+        {"mount": DISK | {"Source": "/var/log"}},
         {"mount": ANONYMOUS, "policy": "no"},
     ],
 )

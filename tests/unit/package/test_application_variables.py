@@ -91,8 +91,15 @@ def test_the_index_has_what_hosts_must_set_in_the_order_of_the_settings(tmp_path
             "variables": ["KEY", "NEEDED", "QUEUE"],
             "defaults": ["TAG", "PORT", "COMPOSE_PROFILES", "DATA"],
             "data": ["/srv"],
+            "images": {"web": "shop:1.2"},
         },
-        {"name": "blog", "variables": ["KEY", "NEEDED", "PORT", "TAG"], "defaults": [], "data": ["./data"]},
+        {
+            "name": "blog",
+            "variables": ["KEY", "NEEDED", "PORT", "TAG"],
+            "defaults": [],
+            "data": ["./data"],
+            "images": {"web": "shop:${TAG}"},
+        },
     ]
 
 
