@@ -94,7 +94,7 @@ class Successor:
     ) -> None:
         self._application, self._config, self._containers = application, config, containers
         self._volumes = {each["name"]: (key, each) for key, each in (config.get("volumes") or {}).items()}
-        self._declared = {
+        self.declared = {
             name: storage.declared_by(application, images[each["image"]]) for name, each in config["services"].items()
         }
         self._left = left_data.read(application.host)
@@ -109,7 +109,7 @@ class Successor:
         inherited = {each[::2]: each.source for each in running if storage.ANONYMOUS.fullmatch(each.source)}
         found = {
             (name, target): Mount(name, "", target, is_writable=True)
-            for name, targets in self._declared.items()
+            for name, targets in self.declared.items()
             for target in sorted(targets)
         }
         found |= {(each.service, each.target): each for each in of_project(self._config)}
@@ -119,9 +119,9 @@ class Successor:
     def find_losses(self, *, has_served: bool) -> list[Loss]:
         """Return the data that services would miss. A version that ``has_served`` here needs no later one's mounts."""
         former = {each.service for each in self.former}
-        kept = (name for name in self._declared if name in former)
+        kept = (name for name in self.declared if name in former)
         pairs = [pair for name in kept for pair in self._pair_kept(name, has_served=has_served)]
-        orphans = [(self._application.name, each) for each in self.former if each.service not in self._declared]
+        orphans = [(self._application.name, each) for each in self.former if each.service not in self.declared]
         if not self._containers:
             orphans += find_predecessors(self._application, self._config, self.former)
         # An application that gets its former name back remembers storage whose data has moved on.
@@ -161,7 +161,7 @@ class Successor:
         may_lack = (has_served and not added) or self._config["services"][name].get("volumes_from")
         # A new image may keep its data at another path, as PostgreSQL 18 does.
         image = next((each["Image"] for each in self._containers if serving.label(each, held.SERVICE) == name), "")
-        now = self._declared[name]
+        now = self.declared[name]
         before = storage.declared_by(self._application, image) if image else now
         elsewhere = [new[target] for target in sorted(now - before)]
         yield from (self._pair(owner, old[target], elsewhere) for target in old if elsewhere and target in before - now)

@@ -53,13 +53,13 @@ def declared_by(application: Application, image: str) -> set[str]:
     return {target.rstrip("/") for target in (described.get("Config") or {}).get("Volumes") or ()}
 
 
-def find_image_volumes(application: Application, services: Config, images: dict[str, str]) -> list[str]:
+def find_image_volumes(services: Config, declared: dict[str, set[str]]) -> list[str]:
     """Return where services keep data in a volume that only their image declares, each as SERVICE:PATH."""
     found = []
     for name, service in services.items():
         mounted = {each["target"] for each in service.get("volumes") or ()}
         mounted |= {each.partition(":")[0] for each in service.get("tmpfs") or ()}
-        targets = declared_by(application, images[service["image"]]) - {each.rstrip("/") for each in mounted}
+        targets = declared[name] - {each.rstrip("/") for each in mounted}
         found += [f"{name}:{each}" for each in sorted(targets) if not is_disposable(service.get("labels") or {}, each)]
     return found
 

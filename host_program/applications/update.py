@@ -60,8 +60,8 @@ class Update:
         plan = self._plan_copy()
         self._look_at_containers()
         disturbed = self._choose_labels(plan)
-        self._refuse_first_data()
         successor = empty_storage.Successor(self.application, self.as_run, self._images, self._containers)
+        self._refuse_first_data(successor)
         losses = self._refuse_empty_storage(successor)
         self._refuse_shared_storage(successor)
         staging.stage(self.application, plan)
@@ -109,10 +109,10 @@ class Update:
     def _look_at_containers(self) -> None:
         self._containers = serving.containers(self.application)
 
-    def _refuse_first_data(self) -> None:
+    def _refuse_first_data(self, successor: empty_storage.Successor) -> None:
         selection.refuse_first_data(self.application, self._containers, self.mounts)
         lasting = {name: each for name, each in self.as_run["services"].items() if not self.services[name].is_job}
-        volumes = storage.find_image_volumes(self.application, lasting, self._images)
+        volumes = storage.find_image_volumes(lasting, successor.declared)
         selection.refuse_image_volumes(self.application, self._containers, volumes)
 
     def _refuse_empty_storage(self, successor: empty_storage.Successor) -> list[empty_storage.Loss]:

@@ -23,6 +23,7 @@ DISPOSABLE = "consul-docker-host.disposable"
 @pytest.fixture
 def version(host, release):
     """Give a function that releases the service web with these mounts; ROOT in a path is the host's prefix."""
+    host.configure("APPLICATIONS=all\n")
 
     def start(*mounts, top=VOLUMES, **keys):
         mounts, top = json.loads(json.dumps([mounts, top]).replace("ROOT", str(host.root)))
