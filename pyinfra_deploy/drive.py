@@ -10,7 +10,7 @@ from pathlib import Path
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.report import say
 from pyinfra_deploy.clusters.cluster import add_entries, secure_servers
-from pyinfra_deploy.clusters.default_kind import secure_by_default
+from pyinfra_deploy.clusters.default_kind import announce_manual, secure_by_default
 from pyinfra_deploy.clusters.gossip import change_keys, names_all_keys
 from pyinfra_deploy.clusters.lock import lock_clusters
 from pyinfra_deploy.clusters.new_key import make_keys
@@ -53,7 +53,7 @@ def drive(asked: Asked) -> int:
         compares = asked.action in {"deploy", "status"}
         if compares:
             begin_logins(hosts)
-        secure_by_default(hosts, everyone)
+        secure_by_default(hosts, everyone, is_deploy=asked.action == "deploy")
         if asked.action == "rotate":
             return rotate(asked, hosts)
         if compares:
@@ -209,6 +209,7 @@ class GossipKeys:
     def prepare(self) -> None:
         """Find out whether a cluster needs another key, and make those of new clusters."""
         change_keys(self.hosts, dry=True, tell=self.tell, say=self._announce_change)
+        announce_manual(self.hosts, self.everyone, tell=self.tell, say=self.say)
         inventory = Path(self.asked.inventory)
         make_keys(self.hosts, self.everyone, inventory, dry=self.asked.dry, tell=self.tell, say=self.say)
 

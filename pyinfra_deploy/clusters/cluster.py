@@ -58,6 +58,8 @@ def add_entries(hosts: Hosts, everyone: Hosts) -> None:
         if entry.is_new and not entry.cluster:
             # Only now, because a fleet has many clients.
             entry = entry_for(group, servers, members_of(whole, "client"))
+            if reason := next(_unmet_counts({name: whole[name] for name in servers}), ""):
+                entry = Entry(refusal=f"no cluster is started, because {reason}")
         for name in group:
             hosts[name].update(with_instructions(hosts[name], Instructions(entry=entry)))
 
@@ -91,6 +93,15 @@ def entry_for(chosen: Hosts, servers: Members, clients: Members) -> Entry:
     # An init that was interrupted is completed.
     first = next(iter(members or servers))
     return Entry(servers=(first,), cluster=members[first].cluster if members else "", is_new=True)
+
+
+def _unmet_counts(servers: Hosts) -> Iterator[str]:
+    """Yield a reason for each server whose cdh_bootstrap_expect does not describe one cluster of these servers."""
+    for name, data in servers.items():
+        expected = str(data.get("cdh_bootstrap_expect"))
+        if expected.isdecimal() and (int(expected) > len(servers) or int(expected) == 1 < len(servers)):
+            remedy = f"set it to {len(servers)}, which is the number of servers in the inventory, or remove it"
+            yield f"cdh_bootstrap_expect of {name} is {expected}; {remedy}"
 
 
 @contextmanager

@@ -11,14 +11,12 @@ from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
 from typing import Any
 
-from pyinfra_deploy.facts import observe
 from pyinfra_deploy.inventory.data import OPEN_GOSSIP, Hosts, has_membership
 from pyinfra_deploy.inventory.instructions import instructions_in
 from pyinfra_deploy.outcome import DeployStoppedError
 from pyinfra_deploy.planning.waves import by_datacenter
-from pyinfra_deploy.remote.agent import request
 from pyinfra_deploy.ssh.session import Tell, ask, names_of
-lazy from host_program.settings import parser
+from pyinfra_deploy.steps.cluster_kind import find_sign, read_settings
 
 FOLDER = "gossip-keys"
 # As many bytes as `consul keygen` takes: https://developer.hashicorp.com/consul/commands/keygen
@@ -100,11 +98,6 @@ def new_without_key(hosts: Hosts, tell: Tell) -> list[str]:
     return [name for name, is_new in answers.items() if is_new]
 
 
-def read_settings() -> dict[str, str]:
-    """Return the values in the current host's settings file."""
-    return {line.key: line.value for line in map(parser.parse_line, observe().settings.splitlines())}
-
-
 def _is_new() -> bool:
     """Return whether a host has no cluster, and no settings by which it has one or may get one."""
     settings = read_settings()
@@ -126,15 +119,6 @@ def why_none(hosts: Hosts, servers: Iterable[str], tell: Tell) -> str:
             if sign:
                 return f"{name} {sign}"
     return ""
-
-
-def find_sign() -> str:
-    """Return the sign that the current host belongs to a cluster, or may; empty if it does not.
-
-    A baked image runs an agent that waits for its servers, so an agent that is alone does not count.
-    """
-    signs = observe().signs
-    return signs[0] if signs and request("membership").state != "alone" else ""
 
 
 def write_key(path: Path) -> None:

@@ -60,8 +60,8 @@ DEPLOY_KEYS: dict[str, tuple[Any, str]] = {
         None,
         (
             "True: a cluster with encrypted gossip, TLS, ACLs and backups, by init on one server and join on all other"
-            " hosts. False: a manually configured cluster. None: True, unless the inventory, cdh.toml or the hosts"
-            " already have a manually configured cluster."
+            " hosts. False: a manually configured cluster. None: True, unless the hosts already have a manually"
+            " configured cluster, or the inventory or cdh.toml has secrets of one, open gossip, or weaker ACLs."
         ),
     ),
     PROTECT: (
@@ -74,7 +74,7 @@ DEPLOY_KEYS: dict[str, tuple[Any, str]] = {
     ),
     INSTALL_MISSING: (
         False,
-        "True: install the Docker, Compose and Consul that a host lacks. It needs consul.version or cdh_consul.",
+        "True: install the Docker, Compose and Consul that a host lacks.",
     ),
     "cdh_package_name": ("", "The package to deploy; empty: package.name of cdh.toml, or else consul-docker-host."),
     "cdh_packages": (
@@ -166,7 +166,8 @@ def is_command(key: str) -> bool:
 def settings_lines(data: Mapping[str, Any]) -> tuple[str, ...]:
     """Return the host's lines in a fixed order; keys without a value are left out, so the package's value applies."""
     # With ROLE=server, Consul would create a server's data before the host has joined, and `join` refuses those.
-    names = [name for name in SETTINGS if name != "cdh_role" or not has_membership(data)]
+    decided = ("cdh_role", *DECIDED) if has_membership(data) else ()
+    names = [name for name in SETTINGS if name not in decided]
     data = {**data, OPEN_GOSSIP: "yes" if data[OPEN_GOSSIP] else ""}
     own = [line_of(SETTINGS[name], text_of(data[name])) for name in names if data[name] not in NOT_SET]
     return (*own, *(f"{SECRETS[name]}={secret_target(name)}" for name in SECRETS if data[name]))
@@ -350,8 +351,10 @@ def command_fault(key: str, text: str) -> str:
 def membership_mistakes(data: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
     """Yield the keys that contradict a membership by `init` or `join`."""
     if chosen := next((name for name in (SECURE, *JOIN_TOKENS) if data[name]), ""):
+        # The deploy starts a secure cluster with that many servers, and each such cluster has that policy.
+        fitting = {"cdh_bootstrap_expect": data["cdh_bootstrap_expect"], "cdh_acl": "deny"} if chosen == SECURE else {}
         for name in (*DECIDED, OPEN_GOSSIP, *JOIN_TOKENS):
-            if data[name] and name != chosen:
+            if data[name] and name != chosen and data[name] != fitting.get(name):
                 yield name, f"contradicts {chosen}, with which the cluster decides this; remove one of them"
 
 

@@ -19,7 +19,11 @@ class Project:
     applications: tuple[str, ...] | None = None  # None without a cdh.toml: the package may have any
     selection: str = ""  # docker.applications
     secret_owners: tuple[tuple[str, int], ...] = ()  # paths on the hosts, each with its user ID
-    describes_cluster: bool = False  # its settings configure a cluster manually
+    role: str = "client"
+    bootstrap_expect: int = 0
+    retry_join: tuple[str, ...] = ()
+    manual_choice: str = ""  # the setting that chooses a manually configured cluster, or names a secret for one
+    own_token: str = ""  # the setting that names a token, but no other secret of a cluster
     decides_gossip: bool = False  # its settings name a gossip key or a join token, or allow open gossip
     consul_mirror: str = ""
     consul_keys: tuple[str, ...] = ()  # the fingerprints of the keys that may sign Consul's repository
@@ -31,7 +35,12 @@ def read_project(directory: Path | None) -> Project:
     own = [directory / PROJECT_FILE] if directory and (directory / PROJECT_FILE).exists() else []
     settings = load_values(ROOT / "packaging" / "settings.toml", *own)
     consul, is_open = settings.consul, settings.consul.open_gossip == "yes"
-    is_manual = any((consul.retry_join, consul.bootstrap_expect, consul.gossip_key_file, consul.ca_file))
+    secrets = ("gossip_key_file", "ca_file", "agent_token_file", "dns_token_file", "services_token_file")
+    choices = {"open_gossip": is_open, "acl": consul.acl == "allow"} | {name: getattr(consul, name) for name in secrets}
+    tokens = {
+        "consul.management_token_file": consul.management_token_file,
+        "registrator.token_file": settings.registrator.token_file,
+    }
     return Project(
         package_name=settings.package.name,
         datacenter=consul.datacenter,
@@ -40,7 +49,11 @@ def read_project(directory: Path | None) -> Project:
         secret_owners=tuple(pair for each in settings.applications for pair in each.secret_owners.items()),
         selection=" ".join(settings.docker.applications),
         decides_gossip=is_open or any((consul.gossip_key_file, consul.join_token_file, consul.join_token_command)),
-        describes_cluster=is_open or is_manual or consul.acl != "off",
+        role=consul.role,
+        bootstrap_expect=consul.bootstrap_expect,
+        retry_join=consul.retry_join,
+        manual_choice=next((f"consul.{name}" for name, value in choices.items() if value), ""),
+        own_token=next(filter(tokens.get, tokens), ""),
         consul_mirror=settings.cloud_init.consul_mirror.rstrip("/"),
         consul_keys=settings.cloud_init.consul_key_fingerprint,
     )

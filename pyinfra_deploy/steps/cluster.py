@@ -30,7 +30,8 @@ class MembershipError(DeployError):
 def entry_of_host() -> Entry:
     """Return the host's Entry; under pyinfra's own command it has none."""
     remedy = f"run {command()} deploy once, or {NAME} init or join on that host"
-    refusal = f"pyinfra's own command does not start or join a cluster with {SECURE}; {remedy}"
+    other = f"for a manually configured cluster, set cdh_gossip_key, and {SECURE} = False"
+    refusal = f"pyinfra's own command does not start or join a cluster with {SECURE}; {remedy}; {other}"
     return instructions_in(host.data.dict()).entry or Entry(refusal=refusal)
 
 

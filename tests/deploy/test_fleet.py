@@ -33,7 +33,8 @@ def test_a_first_deploy_makes_healthy_hosts_of_three_distributions(fleet: Fleet)
     report = fleet.report("deploy")
     assert report["ok"], trouble(report)
     path = fleet.folder / "gossip-keys" / "fleet.key"
-    assert report["messages"][0] == f"made the gossip key of the new cluster: {path}"
+    assert "the new cluster is manually configured" in report["messages"][0]
+    assert f"made the gossip key of the new cluster: {path}" in report["messages"]
     assert path.stat().st_mode & 0o777 == 0o600
     assert path.read_text().strip() in keyring(fleet.server)
     for host in fleet.hosts:

@@ -53,6 +53,7 @@ def write_inventory(folder: Path, *, servers: Hosts, clients: Hosts, shared: Map
         **shared,
     }
     role = {"cdh_role": "server", "cdh_bootstrap_expect": len(servers)}
+    role["cdh_secure_cluster"] = shared.get("cdh_secure_cluster", False)
     write_group_data(folder, base)
     inventory = folder / "fleet.py"
     inventory.write_text(

@@ -170,17 +170,7 @@ def test_the_shortest_inventory_starts_a_secure_cluster_and_later_hosts_join_it(
     ends(0, fleet.status())
 
 
-@pytest.mark.parametrize(
-    "keys",
-    [{"cdh_secure_cluster": False, "cdh_bootstrap_expect": 1}, {"cdh_bootstrap_expect": 1}, {"cdh_open_gossip": True}],
-)
-def test_an_inventory_that_describes_a_cluster_gets_that_one(tmp_path, keys):
-    fleet = SimulatedFleet(tmp_path)
-    set_keys(fleet, **{"cdh_secure_cluster": None, **keys})
-    assert 'ROLE="server"' in ends(0, fleet.deploy(dry=True)).text
-
-
-@pytest.mark.parametrize("keys", [{"cdh_secure_cluster": False}, {"cdh_join": ["s1"]}])
+@pytest.mark.parametrize("keys", [{"cdh_secure_cluster": False}, {"cdh_secure_cluster": False, "cdh_join": ["s1"]}])
 def test_a_new_host_without_a_gossip_key_is_refused_until_the_inventory_allows_open_gossip(tmp_path, keys):
     fleet = SimulatedFleet(tmp_path)
     set_keys(fleet, **{"cdh_secure_cluster": None, **keys})
@@ -195,8 +185,8 @@ def test_a_new_host_without_a_gossip_key_is_refused_until_the_inventory_allows_o
 def test_a_deployed_host_of_an_open_cluster_is_not_refused_and_stays_open(tmp_path, line):
     fleet = SimulatedFleet(tmp_path)
     set_keys(fleet, cdh_secure_cluster=None, cdh_join=["s1"])
-    for host in fleet.hosts.values():
-        host.write(SETTINGS, with_block("", [line]).encode())
+    for name, host in fleet.hosts.items():
+        host.write(SETTINGS, with_block("", [line, *(['ROLE="server"'] if name == "s1" else [])]).encode())
     assert f"-{line}" not in ends(0, fleet.deploy(dry=True)).text
 
 

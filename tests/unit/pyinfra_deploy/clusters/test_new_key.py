@@ -15,6 +15,7 @@ from pyinfra_deploy.inventory.data import mistakes
 from pyinfra_deploy.outcome import Outcome, State
 from pyinfra_deploy.planning.waves import by_datacenter
 from pyinfra_deploy.remote.agent import Reply
+from pyinfra_deploy.steps import cluster_kind
 from tests.unit.pyinfra_deploy.kit import stop_of
 
 SERVER = {"cdh_role": "server", "cdh_bootstrap_expect": 1}
@@ -53,8 +54,8 @@ def made(
                 raise membership
             return Reply(state=membership)
 
-        monkeypatch.setattr(new_key, "observe", lambda: SimpleNamespace(signs=signs))
-        monkeypatch.setattr(new_key, "request", request)
+        monkeypatch.setattr(cluster_kind, "observe", lambda: SimpleNamespace(signs=signs))
+        monkeypatch.setattr(cluster_kind, "request", request)
         return question()
 
     monkeypatch.setattr(new_key, "ask", ask)
