@@ -15,6 +15,7 @@ from pyinfra_deploy.clusters.gossip import change_keys, names_all_keys
 from pyinfra_deploy.clusters.lock import lock_clusters
 from pyinfra_deploy.clusters.new_key import make_keys
 from pyinfra_deploy.clusters.rotation import Rotation
+from pyinfra_deploy.clusters.series import add_series
 from pyinfra_deploy.executing.admission import Admission
 from pyinfra_deploy.executing.confirmation import confirm_removal
 from pyinfra_deploy.executing.history import Recorder
@@ -58,6 +59,7 @@ def drive(asked: Asked) -> int:
             return rotate(asked, hosts)
         if compares:
             add_entries(hosts, everyone)
+            add_series(hosts, everyone)
         if asked.action == "status":
             return report_status(hosts, as_json=asked.json, everyone=everyone)
         if asked.action == "remove" and (refused := confirm_removal(asked, hosts, sizes, everyone)):

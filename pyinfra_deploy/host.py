@@ -30,11 +30,12 @@ from pyinfra_deploy.inventory.data import (
     secret_target,
     settings_lines,
 )
-from pyinfra_deploy.inventory.instructions import instructions_in
+from pyinfra_deploy.inventory.instructions import KEY, instructions_in
 from pyinfra_deploy.operations import add_step
 from pyinfra_deploy.remote import repository
 from pyinfra_deploy.remote.questions import ask_once
 from pyinfra_deploy.steps import application_secrets, applications, cluster, consul, consul_key, names, programs
+from pyinfra_deploy.steps.cluster_kind import is_secure_by_host
 from pyinfra_deploy.steps.files import plan_absence, plan_secret_file, plan_settings, plan_text_file
 from pyinfra_deploy.steps.health import plan_apply, wait_until_healthy
 from pyinfra_deploy.steps.old_package import refuse_old_package
@@ -46,17 +47,6 @@ class MissingRoleError(DeployError):
 
     def __init__(self, *_: object) -> None:
         super().__init__('runs a Consul server, but has no cdh_role: set it to "server" in the inventory')
-
-
-class MissingConsulError(DeployError):
-    """The host has no Consul, and cannot install it."""
-
-    def __init__(self, *_: object) -> None:
-        super().__init__(
-            "Consul is not installed, and no repository of this host has it: set cdh_consul to a package or a version, "
-            'or to "none" if it comes later or runs in a container; to install it from the repository of HashiCorp, '
-            "set consul.version in cdh.toml and cdh_install_missing = True in the inventory"
-        )
 
 
 @deploy("Consul Docker host", data_defaults=DEFAULTS)
@@ -72,6 +62,9 @@ def consul_docker_host(**arguments: object) -> None:
         raise InvalidDataError("\n".join(faults))
     data = use_data(given)
     observe(*extras_of(data))
+    # `cdh deploy` has decided this for the whole cluster.
+    if KEY not in host.data.dict() and is_secure_by_host(data):
+        data = use_data(given | {SECURE: True})
     _refuse_unfit_host(data)
     needs = programs.needs_of(data)
     consul_key.renew(data)
@@ -111,21 +104,9 @@ def _refuse_unfit_host(data: dict[str, Any]) -> None:
     applications.note_states()
     if not data["cdh_role"] and observe("runs_server").runs_server:
         raise MissingRoleError
-    if _lacks_consul(data):
-        raise MissingConsulError
     if data[SECURE]:
         cluster.require_fit(data)
     application_secrets.require_fit(data)
-
-
-def _lacks_consul(data: Mapping[str, Any]) -> bool:
-    """Return whether a host that is to run Consul would be left without it."""
-    if data["cdh_consul"] or consul.setting_of(data) or "consul" in data["cdh_may_break"] or host.state.is_executing:
-        return False
-    if any(str(package).partition("=")[0] == "consul" for package in data["cdh_extra_packages"]):
-        return False
-    have = observe().package
-    return not (have.version or have.other) and ask_once("consul.sh") == ["asked"]
 
 
 def _install_package(data: Mapping[str, Any]) -> OperationMeta:

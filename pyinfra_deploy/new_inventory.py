@@ -27,7 +27,7 @@ TEXT = '''"""The hosts of {command} deploy --inventory {name}; {command} deploy.
 
 # Hosts remember cdh_fleet, and an inventory with another name cannot change them. Give a copy its own name.
 SHARED = {{"ssh_user": {user}, {sudo}"cdh_fleet": "{fleet}", "cdh_secure_cluster": True}}
-# The deploy installs the Docker, Compose and Consul that a host lacks, if cdh.toml has a consul.version.
+# The deploy installs the Docker, Compose and Consul that a host lacks.
 SHARED["cdh_install_missing"] = True
 
 # cdh_applications names the applications of cdh.toml that a group runs. One that keeps data needs that key.
@@ -51,8 +51,6 @@ def make_inventory(
     say(f"{path}: written; next:")
     if version := read_project(Workspace().own).consul_version:
         say(f"  check consul.version in cdh.toml: a host without Consul gets {version}")
-    else:
-        say("  set consul.version in cdh.toml, or cdh_consul in the inventory, if the hosts lack Docker or Consul")
     for name in (*names_in(given["servers"]), *names_in(given["clients"])):
         say(f"  ssh {given['user'] or 'root'}@{name} true    # compare and accept its key, once")
     say(f"  {command()} deploy --inventory {shlex.quote(str(path))} --dry")

@@ -40,7 +40,10 @@ def use_data(given: Mapping[str, Any]) -> dict[str, Any]:
     told = instructions_in(given)
     # Callers may print the result, so it gets no join token.
     own = Instructions(
-        project=told.project, consul_version=told.consul_version, only_applications=told.only_applications
+        project=told.project,
+        consul_version=told.consul_version,
+        cluster_series=told.cluster_series,
+        only_applications=told.only_applications,
     )
     host.connector_data[_DATA] = data = with_instructions(data, own)
     return data

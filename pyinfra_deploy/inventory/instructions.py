@@ -36,6 +36,9 @@ class Instructions:
     project: Project | None = None
     consul_version: str | None = None  # None until cdh.toml has been read; empty if that names no version
 
+    # From the other hosts: the series for a host without Consul; empty if the servers that may have one do not answer.
+    cluster_series: str | None = None
+
     # From the servers of a secure cluster.
     entry: Entry | None = None
 

@@ -16,6 +16,7 @@ class Project:
     package_name: str
     datacenter: str
     consul_version: str = ""  # empty also if the agent runs in a container, whose image has the version
+    has_agent_container: bool = False
     applications: tuple[str, ...] | None = None  # None without a cdh.toml: the package may have any
     selection: str = ""  # docker.applications
     secret_owners: tuple[tuple[str, int], ...] = ()  # paths on the hosts, each with its user ID
@@ -45,6 +46,7 @@ def read_project(directory: Path | None) -> Project:
         package_name=settings.package.name,
         datacenter=consul.datacenter,
         consul_version=consul.version if consul.run == "package" else "",
+        has_agent_container=consul.run == "container",
         applications=tuple(each.name for each in settings.applications) if own else None,
         secret_owners=tuple(pair for each in settings.applications for pair in each.secret_owners.items()),
         selection=" ".join(settings.docker.applications),

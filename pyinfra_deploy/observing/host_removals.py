@@ -75,7 +75,7 @@ class _Installation:
         self.files: dict[str, bytes] = {}
 
     def add_consul(self) -> None:
-        source = str(self.data["cdh_consul"]) or consul.setting_of(self.data)
+        source = str(self.data["cdh_consul"]) or consul.setting_of(self.data) or consul.default_of(self.data)
         if source.endswith((".deb", ".rpm")):
             self._add_file("consul", Path(source))
         elif version := source and consul.find_offered(source, "present", "temporary"):

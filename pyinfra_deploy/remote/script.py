@@ -37,12 +37,6 @@ def command(name: str, *arguments: str) -> str:
     return shlex.join(["sh", "-c", text_of(name), name, *arguments])
 
 
-def pin_command(family: str, version: str) -> str:
-    """Return the shell command that pins Consul, by the function that the installers use."""
-    text = _part(f"pin-{family}.sh")
-    return shlex.join(["sh", "-c", text + text_of("pin.sh"), "pin.sh", version])
-
-
 def printable(text: str) -> str:
     """Return a text as one line, each character that a terminal would obey replaced by a space."""
     if text.isprintable():

@@ -1,22 +1,27 @@
-"""Decide which Consul a host gets, by cdh_consul or else by consul.version of the project, and pin it."""
+"""Decide which Consul a host gets, by cdh_consul, by consul.version or by its servers, and pin it."""
 
 import re
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from pyinfra.api.command import StringCommand
 from pyinfra.api.exceptions import DeployError
 from pyinfra.api.operation import OperationMeta
 from pyinfra.context import host
 
 from consul_docker_host.core.invocation import command
-from consul_docker_host.core.versions import is_within, newest_within, series_between, version_key
+from consul_docker_host.core.versions import (
+    DEFAULT_CONSUL,
+    is_within,
+    newest_within,
+    series_between,
+    series_in,
+    version_key,
+)
 from pyinfra_deploy.facts import Installed, observe
-from pyinfra_deploy.inventory.data import CONSUL_LATER
+from pyinfra_deploy.inventory.data import CONSUL_LATER, INSTALL_MISSING
 from pyinfra_deploy.inventory.instructions import instructions_in
-from pyinfra_deploy.operations import Change, add_step, differences_of_host
-from pyinfra_deploy.remote import script
+from pyinfra_deploy.operations import Change, add_step, differences_of_host, run_script
 from pyinfra_deploy.remote.agent import requesting
 from pyinfra_deploy.remote.questions import ask_once
 from pyinfra_deploy.steps import consul_key, names
@@ -38,10 +43,53 @@ class NotOfferedError(DeployError):
         )
 
 
+class UnknownSeriesError(DeployError):
+    """The host needs Consul, and might get one that is newer than that of its servers."""
+
+    def __init__(self, *_: object) -> None:
+        super().__init__(
+            "needs the Consul of its servers, and no server that has one answers; "
+            "repeat the deploy when they answer, or set consul.version in cdh.toml to their series"
+        )
+
+
 def setting_of(data: Mapping[str, Any]) -> str:
     """Return the project's consul.version, unless the inventory leaves Consul out or has it installed in a version."""
-    is_named = any(re.match(r"consul(=|-[0-9])", str(package)) for package in data["cdh_extra_packages"])
-    return "" if is_named or data["cdh_consul"] == CONSUL_LATER else instructions_in(data).consul_version or ""
+    is_overridden = _extra_version(data) or data["cdh_consul"] == CONSUL_LATER
+    return "" if is_overridden else instructions_in(data).consul_version or ""
+
+
+def _extra_version(data: Mapping[str, Any]) -> str:
+    found = (re.fullmatch(r"consul(?:=|-(?=[0-9]))(.*)", str(package)) for package in data["cdh_extra_packages"])
+    return next((each[1] for each in found if each), "")
+
+
+def named_version(data: Mapping[str, Any]) -> str:
+    """Return the series or release that the inventory or cdh.toml names; empty if neither does."""
+    source = str(data["cdh_consul"]) or _extra_version(data) or setting_of(data)
+    number = re.match(r"[0-9]+(\.[0-9]+)+", file_version(source) if source.endswith((".deb", ".rpm")) else source)
+    return number[0] if number else ""
+
+
+def takes_default(data: Mapping[str, Any]) -> bool:
+    """Return whether a host is to have the program consul, and nobody has chosen its version."""
+    project = instructions_in(data).project
+    is_left_out = "consul" in data["cdh_may_break"] or (project and project.has_agent_container)
+    return not (data["cdh_consul"] or named_version(data) or is_left_out)
+
+
+def default_of(data: Mapping[str, Any]) -> str:
+    """Return the series for the current host if it lacks Consul, and nobody has chosen one; otherwise nothing."""
+    state = observe()
+    is_asked_for = data[INSTALL_MISSING] or "consul" in data["cdh_extra_packages"] or not state.package.any_version
+    # An agent may also run in a container of the user's.
+    has_consul = "consul" in state.programs or "runs Consul" in state.signs
+    if has_consul or not is_asked_for or not takes_default(data) or ask_once("consul.sh") != ["asked"]:
+        return ""
+    series = instructions_in(data).cluster_series
+    if series == "":
+        raise UnknownSeriesError
+    return series or DEFAULT_CONSUL
 
 
 def install_and_pin(data: Mapping[str, Any]) -> list[OperationMeta]:
@@ -49,12 +97,14 @@ def install_and_pin(data: Mapping[str, Any]) -> list[OperationMeta]:
 
     The pin moves last, so that no later upgrade of the system completes a change at which the deploy has stopped.
     """
-    given, setting = str(data["cdh_consul"]), setting_of(data)
-    if not given and not setting:
+    given, default = str(data["cdh_consul"]), default_of(data)
+    setting = setting_of(data) or default
+    source, version = given or setting, named_version(data) or default
+    if not source and not version:
         return []
-    have, source = observe("consul").consul, given or setting
-    if not given and not have.version:
-        if program := ask_once("consul.sh", "version")[1:]:
+    have = observe("consul").consul
+    if setting and not given and not have.version:
+        if program := ask_once("consul.sh")[1:]:
             require_program(program[-1], setting)
             return []
         if "consul" in data["cdh_extra_packages"]:
@@ -64,17 +114,9 @@ def install_and_pin(data: Mapping[str, Any]) -> list[OperationMeta]:
             consul_key.require_verified(data)
         require_change(have, source, is_setting=not given)
     done = [add_step(names.INSTALL_CONSUL, _plan_installation, source)] if source else []
-    can_pin = given != CONSUL_LATER and not have.is_zypper
-    if can_pin and (version := pin_for(given, setting, observe().pin)):
+    if version and not have.is_zypper:
         add_step(names.PIN_CONSUL, _plan_pin, version)
     return done
-
-
-def pin_for(given: str, setting: str, former: str) -> str:
-    """Return the series or release to pin; nothing for an exact cdh_consul on a host that nobody has pinned."""
-    version = file_version(given) if given.endswith((".deb", ".rpm")) else given or setting
-    number = re.match(r"[0-9]+(\.[0-9]+)+", version)
-    return number[0] if number and (setting or former or is_series(given)) else ""
 
 
 def is_series(source: str) -> bool:
@@ -97,7 +139,7 @@ def require_change(have: Installed, source: str, *, is_setting: bool) -> None:
     if not (is_setting or is_series(source)) or is_within(have.version, source):
         return
     key = "consul.version" if is_setting else "cdh_consul"
-    keep = f'to keep it, set {key} = "{".".join(have.version.split(".")[:2])}"'
+    keep = f'to keep it, set {key} = "{series_in(have.version)}"'
     if have.version and version_key(have.version) > version_key(source):
         raise refusal(have.version, source, f"{keep}; only a file or a release in cdh_consul downgrades Consul", key)
     between = series_between(have.version, source)
@@ -126,7 +168,7 @@ def refusal(version: str, wanted: str, remedy: str, key: str = "consul.version")
 def _plan_pin(version: str) -> Change | None:
     """Keep upgrades of the system within a series or at a release of Consul, as install.sh does."""
     state = observe()
-    pinning = StringCommand(script.pin_command(state.package.family, version))
+    pinning = run_script("pin.sh", state.package.family, version)
     return (
         None if state.pin == version else Change([pinning], {"consul's pin": [f"{state.pin or 'none'} -> {version}"]})
     )

@@ -11,7 +11,6 @@ from pyinfra_deploy.facts import APPLIED, key_arguments, observe
 from pyinfra_deploy.inventory.additions import COMPOSE, CONSUL, DOCKER, SET_UP, SUBJECTS, Addition, Kind, Needs
 from pyinfra_deploy.inventory.data import APPLICATIONS, CONSUL_LATER, INSTALL_MISSING, applications_of
 from pyinfra_deploy.inventory.index import applications_index
-from pyinfra_deploy.inventory.instructions import instructions_in
 from pyinfra_deploy.operations import INSTALL_SECONDS, Change, add_step, run_script
 from pyinfra_deploy.remote.questions import ask_once
 from pyinfra_deploy.remote.script import one_line
@@ -29,8 +28,8 @@ class UnavailableError(DeployError):
 
 
 def installs_missing(data: Mapping[str, Any]) -> bool:
-    """Return whether the deploy sets up a host: the key is on, and the user has decided on its Consul."""
-    return data.get(INSTALL_MISSING) is True and bool(data.get("cdh_consul") or instructions_in(data).consul_version)
+    """Return whether the deploy sets up a host."""
+    return data.get(INSTALL_MISSING) is True
 
 
 def needs_of(data: Mapping[str, Any]) -> Needs:
@@ -92,7 +91,7 @@ def _consul_version(data: Mapping[str, Any]) -> str:
         return ""
     if data["cdh_repository_url"] and CONSUL in data["cdh_extra_packages"]:
         return ""
-    return given.partition("-")[0] or consul.setting_of(data)
+    return given.partition("-")[0] or consul.setting_of(data) or consul.default_of(data)
 
 
 def _missing(data: Mapping[str, Any]) -> Iterator[str]:

@@ -76,7 +76,7 @@ def test_a_host_with_zypper_alone_is_deployed_from_a_file_and_from_a_repository(
     with fleet_of(lab, tmp_path, ("server", with_zypper)) as fleet:
         host = fleet.server
         host.run(f"{WITHOUT_DNF} && rpm --erase --force-debian consul")
-        assert host.output(script.command("consul.sh")).split() == ["asked", "offered"]
+        assert host.output(script.command("consul.sh")) == "asked"
         assert host.output(script.command("offered.sh", "rpm", "refreshed")) == f"{VERSION}-1"
         fleet.write({"cdh_extra_packages": ["consul"]})
         assert changes(fleet, "deploy")[0][0] == "Install the package"

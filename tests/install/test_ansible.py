@@ -23,6 +23,7 @@ from tests.support.containers.bare import ansible_image, serving_downloads
 from tests.support.inventory import SUDO_USER, add_sudo_user, new_key
 from tests.support.members import DIRECTORY, as_root, voters
 from tests.support.packages import ADDRESS, NAME
+from tests.support.programs.consul_archive import DEFAULT_LABEL
 
 pytestmark = [
     pytest.mark.long,
@@ -104,7 +105,7 @@ def site(lab, upstream, distribution, tmp_path_factory):
     with_consul = consul_image(lab.client, bare, distribution)
     resolv_conf = f"# managed\nnameserver\t{ADDRESS}\nnameserver {upstream.address}"
     with ExitStack() as stack:
-        downloads = stack.enter_context(serving_downloads(lab, tmp_path_factory.mktemp("downloads")))
+        downloads = stack.enter_context(serving_downloads(lab, tmp_path_factory.mktemp("downloads"), DEFAULT_LABEL))
 
         def boot(name):
             image = bare if name == "server" else with_consul

@@ -21,6 +21,7 @@ from consul_docker_host.testbed.speed import is_within
 from tests.support.containers.upstream import Upstream
 from tests.support.containers.with_docker import load_images
 from tests.support.documented import Step, is_shown, replaced, shell_blocks, steps
+from tests.support.observing import reading
 from tests.support.packages import ADDRESS, NAME, Installer
 from tests.support.programs.consul_archive import ConsulArchive, consul_archive
 from tests.support.tested import DIST
@@ -148,6 +149,14 @@ def test_install_sh_again_keeps_the_programs_and_the_settings(reader: Reader) ->
     before = host.output(state)
     run(host, "sh install.sh")
     assert host.output(state) == before
+
+
+def test_consul_is_pinned_and_the_package_pins_it_on_a_host_without_a_pin(reader: Reader) -> None:
+    host = reader.hosts[1]
+    assert host.output(reading("read_pin")) == "2.1"
+    host.run(f"rm /etc/apt/preferences.d/consul.pref; dpkg --install /root/{NAME}_*.deb", seconds=180)
+    assert host.output(reading("read_pin")) == "2.1"
+    assert "Installed: 2.1.0-1" in host.output("apt-cache policy consul")
 
 
 def test_both_hosts_leave_and_make_a_cluster_by_hand(reader: Reader) -> None:

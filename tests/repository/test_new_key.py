@@ -23,7 +23,7 @@ from tests.support.first_boot.archives import NAME, write_certificate
 from tests.support.first_boot.consul_rpm import write_rpm_archive
 from tests.support.first_boot.seed import trusting
 from tests.support.first_boot.web import serving
-from tests.support.programs.consul_archive import write_archive
+from tests.support.programs.consul_archive import DEFAULT_LABEL, write_archive
 from tests.support.proxy import proxy_to
 from tests.unit.kit import copy_checkout, plan_of
 
@@ -103,9 +103,9 @@ def site(lab, distribution, tmp_path_factory):
     (folder / "www").mkdir()
     for name in ("old", "new"):
         (folder / name).mkdir()
-        write_archive(folder / name, folder / f"{name}-home", distribution.suite)
+        write_archive(folder / name, folder / f"{name}-home", distribution.suite, DEFAULT_LABEL)
         if distribution.family is Family.RPM:
-            write_rpm_archive(folder / name, folder / f"{name}-home")
+            write_rpm_archive(folder / name, folder / f"{name}-home", DEFAULT_LABEL)
         shutil.copy(folder / name / "gpg", folder / f"{name}.asc")
         (keys[name],) = fingerprints(folder / f"{name}-home")
     write_certificate(folder)

@@ -8,10 +8,8 @@ if has consul; then
     :
 elif [ "$format" = deb ]; then
     url=$REPOSITORY/apt
-    version=$(apt-cache madison consul | grep -F " $url " | awk 'NR==1{print $3}')
-    if [ "$version" ]; then
+    if apt-cache madison consul | grep -qF " $url "; then
         . ./choose-deb.sh
-        add "consul=$version"
     fi
 elif dnf -qy repoquery --repo "$REPO_ID" consul | grep -q ^consul; then
     . ./choose-rpm.sh

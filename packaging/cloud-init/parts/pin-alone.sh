@@ -5,4 +5,5 @@ if command -v apt-get >/dev/null; then
 else
     . ./pin-rpm.sh
 fi
+. ./own-series.sh
 pin_consul "$CONSUL_VERSION"

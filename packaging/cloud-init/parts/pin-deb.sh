@@ -1,6 +1,7 @@
 # shellcheck shell=sh
 # pin_consul VERSION: apt offers only that series (2.0) or release (2.0.3) of consul, from any
 # source. It needs no other part. Below a priority of 1000 apt downgrades nothing.
+
 pin_consul() {
     mkdir -p /etc/apt/preferences.d
     printf '%s\n' \

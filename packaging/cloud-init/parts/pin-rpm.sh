@@ -3,6 +3,7 @@
 # repository. It needs no other part. Without a plugin, dnf 4 has only the exclusions in dnf.conf.
 # They hide an installed Consul of another version too: `dnf install consul` replaces that one, and
 # `dnf upgrade` does not.
+
 pin_consul() (
     file=/etc/dnf/dnf.conf digits=0123456789 start='' others=''
     if ! command -v dnf >/dev/null; then

@@ -1,5 +1,5 @@
 # shellcheck shell=sh disable=SC2154
-# What consul.version adds to an installer for both families.
+# Defines `choose` and `pin_consul` for this host's package manager.
 if [ "$format" = deb ]; then
     . ./pin-deb.sh
 else

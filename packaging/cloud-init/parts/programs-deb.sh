@@ -26,9 +26,6 @@ if ! has consul; then
         echo "deb [signed-by=$key] $url $suite main" >$file
         (refresh) || { rm $file && exit 1; }
     fi
-    # Debian 11 and Ubuntu 22.04 have an old consul of their own.
-    version=$(apt-cache madison consul | grep -F " $url " | awk 'NR==1{print $3}')
-    [ "$version" ] || fail "$url has no consul for this system"
     . ./choose-deb.sh
-    add "consul=$version"
+    . ./standalone-pin-deb.sh
 fi

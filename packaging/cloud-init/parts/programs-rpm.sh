@@ -45,5 +45,6 @@ if ! has consul; then
     # Consul is a static program, so the package for another system works too.
     repo hashicorp "$url" "$keys" "$path RHEL/9"
     . ./choose-rpm.sh
+    . ./standalone-pin-rpm.sh
     add consul
 fi

@@ -1,5 +1,5 @@
 # shellcheck shell=sh disable=SC2154,SC2034
-# $CONSUL_VERSION is the series or the release of the settings.
+# $CONSUL_VERSION is the series or the release of the settings, or else the default series.
 
 # Prints the first of the versions that it reads which belongs to it.
 wanted() { grep -Em1 "^$(echo "$CONSUL_VERSION" | sed 's/\./[.]/g')([.+-]|\$)"; }
@@ -11,14 +11,4 @@ choose() {
             "$(echo "$offered" | cut -d- -f1 | sort -Vru | head -n 12 | paste -sd' ')"
     pin_consul "$CONSUL_VERSION"
 }
-
-# A pin of another version would let the next upgrade change the host's Consul.
-if has consul; then
-    version=$(consul version | sed -n '1s/^Consul v//p')
-    if echo "$version" | wanted >/dev/null; then
-        pin_consul "$CONSUL_VERSION"
-    else
-        echo "consul-docker-host: this host keeps its Consul $version;" \
-            "consul.version is $CONSUL_VERSION" >&2
-    fi
-fi
+. ./kept-consul.sh

@@ -16,6 +16,7 @@ from consul_docker_host.core.download import CONNECT_SECONDS, check_digest, fetc
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.report import stage
 from consul_docker_host.core.run import find_program, run
+from consul_docker_host.core.versions import DEFAULT_CONSUL
 from consul_docker_host.core.workspace import cache_path, content_key, replacing
 from consul_docker_host.repository.signing import GPG, short_home
 
@@ -23,8 +24,6 @@ from consul_docker_host.repository.signing import GPG, short_home
 FINGERPRINT = "C874011F0AB405110D02105534365D9472D7468F"
 KEY = "https://www.hashicorp.com/.well-known/pgp-key.txt"
 FINGERPRINT_VARIABLE = "CONSUL_DOCKER_HOST_RELEASES_FINGERPRINT"
-# The series of images and of `cdh test` if the settings name none.
-DEFAULT_VERSION = "2.1"
 TAG = re.compile(r":v?([0-9]+\.[0-9]+\.[0-9]+)(@|$)")
 CACHE = "consul-releases"
 WITHOUT = "add --with consul=FILE (the task consul builds one), or --no-proof for machines that get Consul later"
@@ -33,7 +32,7 @@ WITHOUT = "add --with consul=FILE (the task consul builds one), or --no-proof fo
 def version_of(agent_image: str) -> str:
     """Return the release in the tag of the agent's container image; without one, the default series."""
     tag = TAG.search(agent_image)
-    return tag[1] if tag else DEFAULT_VERSION
+    return tag[1] if tag else DEFAULT_CONSUL
 
 
 def download_release(version: str, architecture: str) -> Archive:

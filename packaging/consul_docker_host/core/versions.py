@@ -6,6 +6,8 @@ from collections.abc import Iterable
 # A text without digits and the number after it; one of them may be empty, and both are empty at the end.
 PAIRS = re.compile(r"(?=.)(\D*)(\d*)")
 END = 0
+# The series that installers, images, the deploy and `cdh test` take if the settings name none.
+DEFAULT_CONSUL = "2.1"
 # Consul 2.0 follows 1.22.
 SERIES_OF_CONSUL_1 = 23
 
@@ -36,6 +38,11 @@ def character_key(character: str) -> int:
 def is_within(version: str, wanted: str) -> bool:
     """Return whether a version, with or without a revision, is of the wanted series or is the wanted release."""
     return bool(re.match(rf"{re.escape(wanted)}([.+-]|$)", version))
+
+
+def series_in(version: str) -> str:
+    """Return the series of a release of Consul, such as 2.0 for 2.0.3-1."""
+    return ".".join(version.split(".")[:2])
 
 
 def newest_within(versions: Iterable[str], wanted: str) -> str:

@@ -6,17 +6,10 @@ from consul_docker_host.package.standalone import newer_tokens
 from consul_docker_host.settings.model import Settings
 lazy from host_program.consul import releases
 
-NO_VERSION = (
-    "consul.version is not set: installers take the newest Consul, images and tests take 2.1;"
-    " choose one with --set consul.version=MAJOR.MINOR"
-)
-
 
 def list_advice(settings: Settings, *, has_standalone: bool, is_for_user_data: bool = True) -> Iterator[str]:
     """Yield the lines of a build; ``has_standalone``: it has written the standalone snippets."""
     has_standalone = has_standalone and is_for_user_data
-    if not settings.consul.version:
-        yield NO_VERSION
     if settings.applications and is_for_user_data:
         others = "" if settings.cloud_init.install_programs else ", or user data without cloud_init.install_programs,"
         yield f"applications need Docker Compose 2: install.sh brings it, but hosts of inline.yaml{others} must have it"

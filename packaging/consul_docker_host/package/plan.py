@@ -103,7 +103,7 @@ class RepositoryPlan:
 
     ``valid_days`` is how long apt trusts an index that nobody refreshes; 0: forever. ``package`` is the name that hosts
     install from it. Its install.sh takes Consul from ``consul_mirror``, signed by ``consul_key_fingerprint``, in
-    ``consul_version``; empty: the newest. If the package ``has_applications``, it also installs Compose.
+    ``consul_version``; empty: the default. If the package ``has_applications``, it also installs Compose.
     """
 
     url: str

@@ -280,7 +280,7 @@ def _scripts(
         if not path.is_file():
             raise BuildError(f"{path}: no such maintainer script")
     made = work.build / package.name / "scripts" / package_format
-    sources = (work.packaging / "scripts", work.files / "usr/lib" / PROJECT)
+    sources = (work.packaging / "scripts", work.packaging / "cloud-init", work.files / "usr/lib" / PROJECT)
     return with_shared(scripts, made, sources=sources, values=values, is_short=package_format == "rpm")
 
 

@@ -1,8 +1,8 @@
 """Assemble each maintainer script into one complete file: with the text that it shares with others.
 
 A script includes text by a line `. lifecycle/NAME.sh`, which deb and rpm share, or `. shell/NAME.sh`, which the
-scripts on the host share as well; shellcheck follows both in the checkout. A new host has no such file, so the text
-replaces the line.
+scripts on the host share as well, or `. parts/NAME.sh` of the installers; shellcheck follows them in the checkout. A
+new host has no such file, so the text replaces the line.
 """
 
 import re
@@ -16,7 +16,7 @@ from consul_docker_host.core.workspace import write_text
 # Comments are in the project; an rpm has its scripts in the header, uncompressed. shellcheck reads its own.
 COMMENT = re.compile(r"^[ \t]*#(?! shellcheck ).*\n", re.MULTILINE)
 HEADER = re.compile(r"(#.*\n)+")
-SHARED = re.compile(r"^\. ((?:lifecycle/|shell/)?[a-z-]+\.sh)\n", re.MULTILINE)
+SHARED = re.compile(r"^\. ((?:lifecycle/|parts/|shell/)?[a-z-]+\.sh)\n", re.MULTILINE)
 
 
 def with_shared(

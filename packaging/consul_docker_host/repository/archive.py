@@ -213,8 +213,7 @@ class _Run:
             self.write(f"rpm/{channel}/{name}.repo", repo)
         self.write(EXTREPO, extrepo_entry(self.plan))
         self.write(installer.NAME, self.installer(items))
-        if self.plan.consul_version:
-            self.write(installer.PIN, installer.pin_script(self.plan.consul_version, SCRIPTS))
+        self.write(installer.PIN, installer.pin_script(self.plan.consul_version, SCRIPTS))
         self.write("index.html", page.page(self.plan, items, self.signer.keys))
 
     def write(self, name: str, text: str) -> None:

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 
 import jinja2
 
-from consul_docker_host.core.versions import version_key
+from consul_docker_host.core.versions import DEFAULT_CONSUL, version_key
 from consul_docker_host.core.workspace import PROJECT, ROOT
 from consul_docker_host.package.archive_sources import (
     APT_KEY,
@@ -85,7 +85,7 @@ def page(plan: RepositoryPlan, items: Mapping[str, Sequence[Item]], keys: Sequen
         apt_source_path=apt_source_path,
         yum_source_path=yum_source_path,
         has_applications=plan.has_applications,
-        consul_version=plan.consul_version,
+        consul_version=plan.consul_version or DEFAULT_CONSUL,
         pin_script=PIN,
         valid_days=plan.valid_days,
     )

@@ -5,6 +5,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from consul_docker_host.core.versions import DEFAULT_CONSUL
 from consul_docker_host.package import archive_sources as sources
 from consul_docker_host.package.description import FORMATS, Format
 from consul_docker_host.package.plan import Plan, RepositoryPlan
@@ -95,8 +96,8 @@ def repository_installer(plan: RepositoryPlan, scripts: Path, *, has_keyring: bo
 
 def pin_script(version: str, scripts: Path) -> str:
     """Return the script that pins Consul as install.sh does, for those who install step by step."""
-    body = assignments({"CONSUL_VERSION": version}) + parts(scripts, "pin-alone")
-    return f"#!/bin/sh\n# Keeps Consul at {version}.\nset -eu\n{body}"
+    script = parts(scripts, "pin-alone", without=["own-series"] if version else [])
+    return f"#!/bin/sh\n# Pins Consul.\nset -eu\n{assignments({'CONSUL_VERSION': version or DEFAULT_CONSUL})}{script}"
 
 
 def _framed(scripts: Path, what: str, body: str) -> str:

@@ -1,5 +1,11 @@
 #!/bin/sh
-# pin.sh VERSION: pins Consul. The installers' pin-deb.sh or pin-rpm.sh is sent before this text.
+# pin.sh FAMILY VERSION: pins Consul, by the function that the installers use.
+# shellcheck disable=SC1091
 set -eu
 umask 022
-pin_consul "$1"
+if [ "$1" = deb ]; then
+    . ./parts/pin-deb.sh
+else
+    . ./parts/pin-rpm.sh
+fi
+pin_consul "$2"

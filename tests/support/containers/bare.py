@@ -6,6 +6,7 @@ from pathlib import Path
 
 from consul_docker_host.core.run import network_environment
 from consul_docker_host.testbed.bases import with_engine
+from consul_docker_host.testbed.consul_binary import VERSION
 from consul_docker_host.testbed.images import PREPARE, SSHD, SYSTEM, Recipe, base_image, derived_image, prepare
 from tests.repository.site import fingerprints
 from tests.support.containers.application import DEBIAN, MAKE_KEYS
@@ -66,11 +67,11 @@ class Downloads:
 
 
 @contextmanager
-def serving_downloads(lab, directory):
+def serving_downloads(lab, directory, label=VERSION):
     """Fill an empty directory, and serve it in the test's network."""
     www, home = directory / "www", directory / "gpg"
     (www / "consul").mkdir(parents=True)
-    write_archive(www / "consul", home, DEBIAN.suite)
+    write_archive(www / "consul", home, DEBIAN.suite, label)
     write_certificate(directory)
     (fingerprint,) = fingerprints(home)
     lab.network.reload()

@@ -14,7 +14,7 @@ from consul_docker_host.testbed.speed import scaled
 from tests.repository.site import fingerprints, make_keys
 from tests.support.first_boot.consul_rpm import write_rpm_archive
 from tests.support.first_boot.registry import DOCKER_HUB, write_images
-from tests.support.programs.consul_archive import write_archive
+from tests.support.programs.consul_archive import DEFAULT_LABEL, write_archive
 
 NAME = "archives.example"
 NAMES = (NAME, DOCKER_HUB)
@@ -71,9 +71,9 @@ def make_archives(
     """Fill an empty directory; ``suite`` is the guests' code name, and ``has_rpm`` adds Consul's rpm."""
     served, project, www = folder / "served", folder / "project", folder / "served" / "www"
     (www / "consul").mkdir(parents=True)
-    write_archive(www / "consul", folder / "consul-key", suite)
+    write_archive(www / "consul", folder / "consul-key", suite, DEFAULT_LABEL)
     if has_rpm:
-        write_rpm_archive(www / "consul", folder / "consul-key")
+        write_rpm_archive(www / "consul", folder / "consul-key", DEFAULT_LABEL)
     write_images(www, registrator)
     write_certificate(served)
     (fingerprint,) = fingerprints(folder / "consul-key")

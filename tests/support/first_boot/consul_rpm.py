@@ -15,7 +15,7 @@ from consul_docker_host.testbed.consul_binary import SOURCE, VERSION, consul_bin
 PATH = f"fedora/43/{platform.machine()}/stable"
 
 
-def write_rpm_archive(archive: Path, home: Path) -> None:
+def write_rpm_archive(archive: Path, home: Path, label: str = VERSION) -> None:
     """Add the repository to an archive that has its key at gpg; ``home`` has the secret key."""
     folder = archive / PATH
     folder.mkdir(parents=True)
@@ -29,7 +29,7 @@ def write_rpm_archive(archive: Path, home: Path) -> None:
             "_build_name_fmt": "consul.rpm",
             "_build_id_links": "none",
             "_binary_payload": "w0.gzdio",
-            "consul_version": VERSION,
+            "consul_version": label,
         }
         defines = [f"--define={macro} {value}" for macro, value in macros.items()]
         run(["rpmbuild", "-bb", "--quiet", *defines, str(rpm.SOURCE / "consul.spec")])

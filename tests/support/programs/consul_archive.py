@@ -3,7 +3,6 @@
 import contextlib
 import functools
 import re
-import shutil
 import ssl
 import tempfile
 import threading
@@ -14,13 +13,17 @@ from http.server import SimpleHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
 from consul_docker_host.core.run import run
+from consul_docker_host.core.versions import DEFAULT_CONSUL
 from consul_docker_host.repository.apt import index_files, read_deb, release_text, write_channel
 from consul_docker_host.repository.signing import GPG, short_home, signer
-from consul_docker_host.testbed.consul import consul_package
+from consul_docker_host.testbed.consul import package_tree
+from consul_docker_host.testbed.consul_binary import VERSION, consul_binary
 from consul_docker_host.testbed.host import Host
 from tests.repository.site import fingerprints
 
 NAME = "apt.releases.hashicorp.com"
+# The version under which an installer with default settings takes the tested Consul.
+DEFAULT_LABEL = f"{DEFAULT_CONSUL}.0"
 NEW_KEY = ("--pinentry-mode", "loopback", "--passphrase", "", "--quick-generate-key", "x", "ed25519", "sign", "1d")
 CERTIFICATE = ("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-days", "2", "-subj", f"/CN={NAME}")
 
@@ -55,15 +58,20 @@ class ConsulArchive:
         host.run(f"update-ca-certificates; echo {self.address} {NAME} >>/etc/hosts")
 
 
-def write_archive(folder: Path, home: Path, suite: str) -> None:
-    """Write the archive: its key, which is made in a new ``home`` of gpg, the indices of a suite, and the package."""
+def write_archive(folder: Path, home: Path, suite: str, label: str = VERSION) -> None:
+    """Write the archive: its key, which is made in a new ``home`` of gpg, the indices of a suite, and the package.
+
+    The package has the tested Consul, whatever version its ``label`` names.
+    """
     home.mkdir(mode=0o700)
     with short_home(home) as environment:
         run([*GPG, *NEW_KEY], env=environment)
         key = run([*GPG, "--armor", "--export"], env=environment).stdout
     (folder / "gpg").write_text(key)
     (folder / "pool").mkdir()
-    shutil.copyfile(consul_package(), folder / "pool" / "consul.deb")
+    with tempfile.TemporaryDirectory(dir=consul_binary().parent) as scratch:
+        tree = package_tree(Path(scratch, "tree"), consul_binary(), label)
+        run(["dpkg-deb", "--root-owner-group", "-Znone", "--build", str(tree), str(folder / "pool" / "consul.deb")])
     files = index_files([read_deb(folder / "pool" / "consul.deb", "pool/consul.deb")], folder)
     release = release_text(suite, files, now=datetime.now(tz=UTC), valid_days=0)
     with signer(key, "stand-in", str(home)) as signing:
@@ -76,7 +84,7 @@ def consul_archive(address: str, suite: str) -> Iterator[ConsulArchive]:
     with tempfile.TemporaryDirectory() as name:
         folder, certificate, secret = Path(name, "archive"), Path(name, "cert.pem"), Path(name, "key.pem")
         folder.mkdir()
-        write_archive(folder, Path(name, "home"), suite)
+        write_archive(folder, Path(name, "home"), suite, DEFAULT_LABEL)
         (fingerprint,) = fingerprints(Path(name, "home"))
         named = ("-addext", f"subjectAltName=DNS:{NAME}", "-out", str(certificate), "-keyout", str(secret))
         run([*CERTIFICATE, *named])

@@ -17,7 +17,7 @@ LOST = "Consul before 1.17 has no acl.tokens.dns: "
     ("text", "has_standalone", "starts"),
     [
         (PINNED + VERSION, True, []),
-        (PINNED, False, ["consul.version is not set: installers take the newest Consul"]),
+        (PINNED, False, []),
         (MOVABLE, True, ["registrator.image has no digest: standalone hosts give Docker's socket to whatever a/b:1"]),
         (MOVABLE, False, []),
         (f'{MOVABLE}engine = "image"\n', False, ["registrator.image has no digest: hosts give"]),
@@ -37,6 +37,6 @@ def test_the_lines_follow_the_settings(shared_work, tmp_path, text, has_standalo
 def test_the_build_prints_them_also_for_a_host_key(work):
     keys = ("--from=standalone", "--host=ACL=deny", "--host=DNS_TOKEN_FILE=/etc/dns")
     unset = inv(work, "build.cloud-init", *keys)
-    assert (unset.stdout.count("consul.version is not set"), unset.stdout.count(LOST)) == (1, 0), unset.output
+    assert unset.stdout.count(LOST) == 0, unset.output
     old = inv(work, "build.cloud-init", *keys, "--set=consul.version=1.14")
-    assert (old.stdout.count("consul.version is not set"), old.stdout.count(LOST)) == (0, 1), old.output
+    assert old.stdout.count(LOST) == 1, old.output

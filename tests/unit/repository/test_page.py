@@ -50,9 +50,9 @@ def test_a_page_of_thousands_shows_a_hundred_earlier_ones_and_says_so() -> None:
 
 
 def test_the_version_of_consul_is_pinned_before_consul_is_installed() -> None:
-    text = made(plan=replace(PLAN, consul_version="2.1"))
+    text = made()
     assert text.index("Consul 2.1") < text.index("site.example/pin-consul.sh | sudo sh") < text.index("install consul<")
-    assert "pin-consul" not in made()
+    assert "Consul 1.22" in made(plan=replace(PLAN, consul_version="1.22"))
 
 
 def test_the_page_is_one_file_that_loads_nothing() -> None:

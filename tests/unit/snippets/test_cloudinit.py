@@ -167,7 +167,7 @@ def test_only_a_setting_adds_docker_and_consul_and_the_snippets_still_suit_ec2(w
     for text in (cloudinit.package_snippet(plan, SCRIPTS, {"deb": DEB}), cloudinit.repository_snippet(plan)):
         assert environment(text)["CONSUL_DEB_URL"] == "https://apt.releases.hashicorp.com"
         assert text.index("add docker.io") < text.index("consul-docker-host apply")
-        assert len(text) < 12 * 1024
+        assert len(text) < 14 * 1024
         assert not [mark for mark in ("${", "%{") if mark in text]
     packages = environment(cloudinit.repository_snippet(plan))["PACKAGES"]
     assert packages == "consul-docker-host consul-docker-host-archive-keyring"

@@ -114,15 +114,19 @@ def test_each_installer_has_the_version_and_its_pin_and_fits_ec2_as_text(work):
         script = text if name.endswith(".sh") else yaml.safe_load(text)["runcmd"][0][-1]
         run(["sh", "-n", "-c", script])
         assert "CONSUL_VERSION=1.22.7\n" in text, name
-        assert script.index("pin_consul()") < script.index("choose()") < script.index(" choose "), name
+        assert script.index("pin_consul()") < script.index("choose()") < script.index("\nchoose "), name
         assert script.count("choose()") == 1, name
         # install.sh also renews keys, which no first boot needs.
         assert len(gzip.compress(text.encode()) if name.endswith(".sh") else text) <= 16_384, name
         assert not [mark for mark in ("${", "%{") if mark in text], name
 
 
-def test_without_a_version_nothing_is_pinned(work):
-    assert [name for name, text in texts_of(work, INSTALLING).items() if "choose" in text or "pin_" in text] == []
+def test_without_a_version_each_installer_pins_the_default_series_and_fits_ec2_as_text(work):
+    wanted = {"standalone.yaml": "/^2[.]1([.+-]|$)/", "standalone-dnf.yaml": " consul-2.1[0123456789]*"}
+    for name, text in texts_of(work, INSTALLING).items():
+        run(["sh", "-n", "-c", text if name.endswith(".sh") else yaml.safe_load(text)["runcmd"][0][-1]])
+        assert wanted.get(name, "CONSUL_VERSION=2.1\n") in text, name
+        assert len(gzip.compress(text.encode()) if name.endswith(".sh") else text) <= 16_384, name
 
 
 @pytest.mark.parametrize("name", ["package.yaml", "repository.yaml"])

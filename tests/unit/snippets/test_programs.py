@@ -44,7 +44,7 @@ esac
 """
 MADISON = """
 echo ' consul | 9.8.7+dfsg1-3 | http://ubuntu.example jammy/universe amd64 Packages'
-[ -e "$ROOT/empty" ] || echo " consul | 1.22.7-1 | file://$ROOT/mirror jammy/main amd64 Packages"
+[ -e "$ROOT/empty" ] || echo " consul | 2.1.0-1 | file://$ROOT/mirror jammy/main amd64 Packages"
 """
 
 
@@ -93,9 +93,17 @@ class Machine:
 
 @pytest.fixture
 def machine(tmp_path, plan, keys) -> Machine:
-    for folder in ("bin", "etc/apt/sources.list.d", "etc/yum.repos.d", "mirror", "docker/linux/rhel"):
+    for folder in (
+        "bin",
+        "etc/apt/sources.list.d",
+        "etc/apt/preferences.d",
+        "etc/yum.repos.d",
+        "etc/dnf",
+        "mirror",
+        "docker/linux/rhel",
+    ):
         (tmp_path / folder).mkdir(parents=True)
-    for name in (*USUAL, "mkdir", "od", "tail"):
+    for name in (*USUAL, "mkdir", "od", "tail", "sort", "head", "paste"):
         (tmp_path / "bin" / name).symlink_to(shutil.which(name))
     fakes = {"apt-config": "", "apt-get": MANAGER, "dnf": MANAGER, "apt-cache": MADISON, "sleep": 'rm "$ROOT/locked"'}
     fakes["uname"] = f'[ "$1" = -m ] && echo x86_64 || echo {KERNEL}'
@@ -105,7 +113,7 @@ def machine(tmp_path, plan, keys) -> Machine:
     for name, body in (fakes | {"systemctl": 'echo "$*" >>"$ROOT/log"'}).items():
         fake_program(tmp_path / "bin", name, body)
     armour, (fingerprint, _) = keys["right"]
-    empty = dict.fromkeys(("log", "uris", "refused"), "")
+    empty = dict.fromkeys(("log", "uris", "refused", "etc/dnf/dnf.conf"), "")
     for name, text in (empty | {"mirror/gpg": armour, "docker/linux/rhel/gpg": armour}).items():
         (tmp_path / name).write_text(text)
     pinned = (fingerprint, "0" * 40)
@@ -124,22 +132,22 @@ def test_apt_waits_for_a_lock_takes_hashicorp_s_consul_and_does_nothing_the_seco
     for _ in range(2):
         done = machine.install("deb")
         assert done.returncode == 0, done.output
-        assert machine.log == ["update", "docker.io", "docker-cli", "update", "consul=1.22.7-1"]
+        assert machine.log == ["update", "docker.io", "docker-cli", "update", "consul"]
     source = (machine.root / "etc/apt/sources.list.d/hashicorp.list").read_text()
     assert source == f"deb [signed-by={machine.root}/{KEYS['deb']}] file://{machine.root}/mirror jammy main\n"
 
 
 def test_the_distribution_s_own_consul_is_never_taken(machine):
     (machine.root / "empty").touch()
-    done = machine.install("deb")
+    done = Machine(machine.root, replace(machine.plan, consul_version="9.8")).install("deb")
     assert (done.returncode, machine.log[-1]) == (1, "update")
-    assert done.stderr == f"consul-docker-host: file://{machine.root}/mirror has no consul for this system\n"
+    assert f"file://{machine.root}/mirror has no Consul 9.8" in done.stderr
 
 
 def test_a_source_that_the_host_has_gets_no_rival(machine):
     (machine.root / "uris").write_text(f"'file://{machine.root}/mirror/dists/jammy/InRelease' x 0\n")
     assert machine.install("deb").returncode == 0
-    assert machine.log[-1] == "consul=1.22.7-1"
+    assert machine.log[-1] == "consul"
     assert not list((machine.root / "etc/apt/sources.list.d").iterdir())
 
 

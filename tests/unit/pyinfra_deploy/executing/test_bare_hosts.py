@@ -3,9 +3,7 @@
 import pytest
 
 from consul_docker_host.snippets.programs import HASHICORP
-from pyinfra_deploy.inventory.instructions import KEY, Instructions
 from pyinfra_deploy.inventory.project import read_project
-from pyinfra_deploy.steps.programs import installs_missing
 from tests.support.simulation.fleet import SimulatedFleet
 from tests.support.simulation.scripts import Scripts
 
@@ -84,10 +82,34 @@ def test_engine_among_the_extra_packages_gets_no_rival(fleet):
     assert additions(fleet, "a") == ["extra-package docker-ce"]
 
 
-def test_key_needs_a_chosen_version():
-    assert installs_missing({"cdh_install_missing": True, KEY: Instructions(consul_version="1.14")})
-    assert not installs_missing({"cdh_install_missing": True, KEY: Instructions(consul_version=""), "cdh_consul": ""})
-    assert not installs_missing({KEY: Instructions(consul_version="1.14")})
+def without_version(fleet, **own):
+    fleet.project.more_data = {name: {"cdh_consul": own.get(name, "")} for name in fleet.hosts}
+
+
+def test_without_a_version_a_new_cluster_gets_the_default_series_or_that_named_for_a_server(fleet):
+    without_version(fleet)
+    assert additions(fleet, "a")[:2] == ["program consul 2.1", "program docker"]
+    without_version(fleet, s2="1.22.3")
+    assert [additions(fleet, name)[0] for name in ("s1", "a")] == ["program consul 1.22"] * 2
+
+
+def test_without_a_version_a_new_host_gets_the_oldest_series_of_its_servers_and_no_other_host_changes(fleet):
+    succeed(fleet.deploy())
+    fleet.hosts["s1"].consul = "1.16.4-1"
+    fleet.add_host("c")
+    without_version(fleet)
+    succeed(fleet.deploy(limit="c"))
+    assert (fleet.hosts["c"].consul, fleet.hosts["c"].pin) == ("1.14.11-1", "1.14")
+    assert "plan: change nothing" in succeed(fleet.deploy()).text
+
+
+def test_without_a_version_no_series_is_guessed_while_the_servers_do_not_answer(fleet):
+    without_version(fleet)
+    fleet.host_down("s1")
+    for data in fleet.project.more_data.values():
+        data |= {"cdh_secure_cluster": False, "cdh_open_gossip": True}
+    assert "set consul.version in cdh.toml to their series" in fleet.deploy(limit="a").text
+    assert fleet.world.trace.steps == []
 
 
 @pytest.mark.parametrize(

@@ -15,7 +15,7 @@ def planned(tmp_path, setting, *, have="", pin="", program="", family="deb", **d
         "read_installed '' consul": [family, *filter(None, [have])],
         "read_pin": [pin] if pin else [],
         "offered.sh deb": ["1.22.7-1", "2.0.3-1"],
-        "consul.sh version": ["asked", *filter(None, [program])],
+        "consul.sh": ["asked", *filter(None, [program])],
     }
     others = {name: answer for name, answer in as_it_should_be().items() if name != "installed.sh"}
     return plan({"@fake/a": fake(tmp_path, answers | others, **{KEY: Instructions(consul_version=setting)}, **data)})[
@@ -31,15 +31,22 @@ def planned(tmp_path, setting, *, have="", pin="", program="", family="deb", **d
         ("2.0", {"have": "2.0.1-1", "pin": "2.0"}, []),
         ("2.0", {"have": "1.22.7-1", "pin": "1.22"}, ["consul: 1.22.7-1 -> 2.0", "consul's pin: 1.22 -> 2.0"]),
         ("2.0", {"have": "1.21.5-1", "pin": "1.21"}, ["consul: 1.21.5-1 -> 2.0", "consul's pin: 1.21 -> 2.0"]),
-        ("", {"have": "1.16.4-1", "cdh_consul": "2.0.3"}, ["consul: 1.16.4-1 -> 2.0.3"]),
+        ("", {"have": "1.16.4-1", "cdh_consul": "2.0.3"}, ["consul: 1.16.4-1 -> 2.0.3", "consul's pin: none -> 2.0.3"]),
         ("2.0", {"have": "2.0.1-1", "family": "rpm zypper"}, []),
         ("2.0", {"program": "2.0.1+ent"}, []),
         ("2.0", {"have": "1.22.7-1", "cdh_consul": "none"}, []),
         ("2.0", {"cdh_extra_packages": ["consul"]}, ["consul's pin: none -> 2.0"]),
-        ("2.0", {"cdh_extra_packages": ["consul=1.22.7-1"]}, []),
+        ("2.0", {"cdh_extra_packages": ["consul=1.22.7-1"]}, ["consul's pin: none -> 1.22.7"]),
+        ("", {"cdh_extra_packages": ["consul"]}, ["consul's pin: none -> 2.1"]),
+        ("", {"program": "1.22.7", "cdh_extra_packages": ["consul"]}, []),
+        ("", {"have": "1.22.7-1", "cdh_consul": "1.22.7"}, ["consul's pin: none -> 1.22.7"]),
         ("2.0", {"have": "1.22.7-1", "cdh_consul": "1.22"}, ["consul's pin: none -> 1.22"]),
         ("", {"have": "1.22.7-1", "pin": "1.21"}, []),
-        ("", {"have": "2.0.3-1", "cdh_consul": "1.22.7"}, ["consul: 2.0.3-1 -> 1.22.7"]),
+        (
+            "",
+            {"have": "2.0.3-1", "cdh_consul": "1.22.7"},
+            ["consul: 2.0.3-1 -> 1.22.7", "consul's pin: none -> 1.22.7"],
+        ),
         ("", {"have": "1.22.7-1", "cdh_consul": "2.0"}, ["consul: 1.22.7-1 -> 2.0", "consul's pin: none -> 2.0"]),
     ],
 )

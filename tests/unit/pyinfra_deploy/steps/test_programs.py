@@ -31,9 +31,9 @@ esac
 @pytest.fixture
 def host(machine):
     root = machine.root
-    for name in ("cksum", "sort", "head", "paste", "fold", "tr"):
+    for name in ("cksum", "fold", "tr"):
         (root / "bin" / name).symlink_to(shutil.which(name))
-    for name in ("run", "etc/dnf", "docker/linux/debian/dists/jammy"):
+    for name in ("run", "docker/linux/debian/dists/jammy"):
         (root / name).mkdir(parents=True)
     (root / "docker/linux/debian/dists/jammy/Release").touch()
     shutil.copy(root / "mirror/gpg", root / "docker/linux/debian")
