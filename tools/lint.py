@@ -24,7 +24,7 @@ SPELLED = (
 )
 LINT_SECONDS = 900.0
 # The directories in which shellcheck finds sourced files: the host's /, the script's own, the library, the fragments.
-SHELL_PATHS = ("files", "SCRIPTDIR", "files/usr/lib/consul-docker-host", "packaging/scripts", "packaging/cloud-init")
+SHELL_PATHS = ("files", "SCRIPTDIR", "files/usr/lib/consul-docker-host", "packaging/scripts")
 # These scripts are also checked for style. The golden tree has the rendered templates, which are not shell themselves.
 STYLED = (".ci/", "files/", "packaging/", "pyinfra_deploy/", "inv", "tests/golden/default/")
 # The text of these is the key of cached test images, so they are not reformatted.

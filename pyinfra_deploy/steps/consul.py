@@ -100,6 +100,8 @@ def install_and_pin(data: Mapping[str, Any]) -> list[OperationMeta]:
     given, default = str(data["cdh_consul"]), default_of(data)
     setting = setting_of(data) or default
     source, version = given or setting, named_version(data) or default
+    if not source and not version and "consul" in data["cdh_extra_packages"] and not observe().pin:
+        version = series_in(observe("consul").consul.version)
     if not source and not version:
         return []
     have = observe("consul").consul

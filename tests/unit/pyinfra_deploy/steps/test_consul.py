@@ -39,6 +39,11 @@ def planned(tmp_path, setting, *, have="", pin="", program="", family="deb", **d
         ("2.0", {"cdh_extra_packages": ["consul=1.22.7-1"]}, ["consul's pin: none -> 1.22.7"]),
         ("", {"cdh_extra_packages": ["consul"]}, ["consul's pin: none -> 2.1"]),
         ("", {"program": "1.22.7", "cdh_extra_packages": ["consul"]}, []),
+        (
+            "",
+            {"program": "1.22.7", "have": "1.22.7-1", "cdh_extra_packages": ["consul"]},
+            ["consul's pin: none -> 1.22"],
+        ),
         ("", {"have": "1.22.7-1", "cdh_consul": "1.22.7"}, ["consul's pin: none -> 1.22.7"]),
         ("2.0", {"have": "1.22.7-1", "cdh_consul": "1.22"}, ["consul's pin: none -> 1.22"]),
         ("", {"have": "1.22.7-1", "pin": "1.21"}, []),
