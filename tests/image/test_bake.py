@@ -201,7 +201,7 @@ def test_the_same_again_is_the_same_and_a_change_shows_as_a_difference(made: Mad
 
 def test_the_image_keeps_the_series_of_the_settings(made: Made, plain: Plain, suite: str) -> None:
     pin, series = "etc/apt/preferences.d/consul.pref", VERSION.rpartition(".")[0]
-    assert pin not in plain.manifest.files
+    assert pin in plain.manifest.files
     done = inv_image(made.work, f"--suite={suite}", "--format=tar", f"--set=consul.version={series}")
     assert done.returncode == 0, done.output
     manifest = read_manifest(manifest_of(plain.tar))

@@ -7,10 +7,8 @@ import pytest
 from consul_docker_host.core.run import run
 from consul_docker_host.core.workspace import ROOT
 from consul_docker_host.image.bake import BAKE
+from tests.support.small_deb import write_deb
 from tests.unit.kit import fake_program
-
-pytestmark = pytest.mark.needs("dpkg-deb")
-CONTROL = "Package: {}\nVersion: 1.22.7-1\nArchitecture: all\nMaintainer: A <a@example.org>\nDescription: empty\n"
 
 
 @pytest.mark.parametrize(
@@ -23,9 +21,7 @@ CONTROL = "Package: {}\nVersion: 1.22.7-1\nArchitecture: all\nMaintainer: A <a@e
     ],
 )
 def test_an_image_pins_the_consul_that_it_gets(tmp_path, setting, package, has_consul, pins):
-    (tmp_path / "tree/DEBIAN").mkdir(parents=True)
-    (tmp_path / "tree/DEBIAN/control").write_text(CONTROL.format(package))
-    run(["dpkg-deb", "--nocheck", "--build", str(tmp_path / "tree"), str(tmp_path / "a.deb")])
+    write_deb(tmp_path, "1.22.7-1", package)
     (tmp_path / "pin-deb.sh").write_text('pin_consul() { echo "$1"; }\n')
     fake_program(tmp_path / "bin", "consul" if has_consul else "other", "")
     for name in ("dpkg-deb", "tar", "cut", "rm"):
