@@ -16,6 +16,7 @@ from consul_docker_host.core.architectures import architecture_of, is_program
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.report import stage, warn
 from consul_docker_host.core.run import run
+from consul_docker_host.core.versions import DEFAULT_CONSUL
 from consul_docker_host.core.workspace import file_digest
 from consul_docker_host.testbed import consul_binary as binaries
 lazy from host_program.consul import access, releases
@@ -69,7 +70,7 @@ def wanted_by(table: Mapping[str, Any]) -> Wanted:
         return Wanted(version=of_image, key="consul.image")
     if table["version"]:
         return Wanted(version=table["version"], key="consul.version")
-    return Wanted(version=download.DEFAULT_VERSION, key="the defaults", is_binding=False)
+    return Wanted(version=DEFAULT_CONSUL, key="the defaults", is_binding=False)
 
 
 def choose(table: Mapping[str, Any], *, file: str, is_strict: bool, folder: Path) -> Consul:

@@ -15,6 +15,7 @@ from consul_docker_host.core.content import Content, write_content
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.report import say, stage, warn
 from consul_docker_host.core.run import TAIL_LINES, run
+from consul_docker_host.core.versions import DEFAULT_CONSUL
 from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.image.ordering import order_after_loading
 from consul_docker_host.image.request import Request, require_consul
@@ -59,10 +60,9 @@ def fill_root(
         # A container image may have secrets, so only root reads it.
         shutil.copyfile(path, place / "preload" / path.name).chmod(0o600)
     is_online, seconds = request.base is not None, STEP_SECONDS * timeout_factor(request)
-    if request.consul_version:
-        # The pin comes first, because a dependency may fetch Consul from the sources of an existing image.
-        shutil.copyfile(work.packaging / "cloud-init" / "parts" / "pin-deb.sh", place / "pin-deb.sh")
-        root.step(scripts / "consul.sh", "pin", request.consul_version, epoch=epoch)
+    # The pin comes first, because a dependency may fetch Consul from the sources of an existing image.
+    shutil.copyfile(work.packaging / "cloud-init" / "parts" / "pin-deb.sh", place / "pin-deb.sh")
+    root.step(scripts / "consul.sh", "pin", request.consul_version, DEFAULT_CONSUL, epoch=epoch)
     with stage(f"installing {', '.join(deb.name for deb in request.debs)}"):
         arguments = ["online"] if is_online else []
         root.step(scripts / "bake.sh", *arguments, epoch=epoch, is_online=is_online, seconds=seconds)

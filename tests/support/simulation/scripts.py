@@ -151,6 +151,12 @@ class Scripts:
     def read_pin(self):
         return self.host.pin
 
+    def pin_sh(self, _family, version):
+        self.host.pin = version
+
+    def consul_sh(self):
+        return ["asked", self.host.consul.partition("-")[0]] if self.host.consul else "asked"
+
     def read_compose(self):
         return self.host.programs == {"docker"} and "missing"
 

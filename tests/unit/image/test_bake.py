@@ -61,13 +61,13 @@ def test_a_system_of_packages_is_prepared_filled_and_sealed_offline(tmp_path: Pa
     request = dataclasses.replace(REQUEST, debs=debs, preload=(given(tmp_path, "app.tar"),))
     fill_root(Workspace(), request, Root(tree=tree, inside=tree), epoch=EPOCH)
     names = [os.path.basename(step.script) for step in steps]  # noqa: PTH119
-    assert names == ["base.sh", "bake.sh", "docker-logs.sh", "seal.sh"]
+    assert names == ["base.sh", "consul.sh", "bake.sh", "docker-logs.sh", "seal.sh"]
     assert all(step.argv[: len(ISOLATED)] == ISOLATED for step in steps)
     assert all(step.env["SOURCE_DATE_EPOCH"] == str(EPOCH) for step in steps)
     assert not [step for step in steps if "online" in step.argv]
     place = tree / BAKE
     files = sorted(str(path.relative_to(place)) for path in place.rglob("*") if path.is_file())
-    assert files == ["a.deb", "b.deb", "docker-logs.sh", "preload/app.tar"]
+    assert files == ["a.deb", "b.deb", "docker-logs.sh", "pin-deb.sh", "preload/app.tar"]
     for path in (ROOT / "packaging/images/tree").rglob("*"):
         assert (tree / path.relative_to(ROOT / "packaging/images/tree")).exists()
 
@@ -80,7 +80,7 @@ def test_an_existing_system_is_filled_online_and_only_that_step_is(
     tree.mkdir()
     request = dataclasses.replace(REQUEST, debs=(given(tmp_path, "a.deb"),), base=tmp_path / "base.raw")
     fill_root(Workspace(), request, Root(tree=tree, inside=tree), epoch=EPOCH)
-    filled, _, sealed = steps
+    _, filled, _, sealed = steps
     assert ("online" in filled.argv, "--net" in filled.argv) == (True, False)
     assert filled.env["https_proxy"] == "http://proxy.example:3128"
     assert ("--net" in sealed.argv, "https_proxy" in sealed.env) == (True, False)
