@@ -32,11 +32,11 @@ def _web_server() -> bytes:
     return image_tar({"bin/busybox": Path(str(shutil.which("busybox"))).read_bytes()}, links=links)
 
 
-def save_image(client, path: Path) -> None:
+def save_image(client, path: Path, image: str = IMAGE, *changes: str) -> None:
     """Give the engine an image with a web server, and write it as `docker save` does."""
-    if not client.api.images(name=IMAGE):
-        client.api.import_image_from_data(_web_server(), repository=IMAGE.partition(":")[0], tag="1")
-    path.write_bytes(b"".join(client.api.get_image(IMAGE)))
+    if not client.api.images(name=image):
+        client.api.import_image_from_data(_web_server(), repository=image.partition(":")[0], tag="1", changes=changes)
+    path.write_bytes(b"".join(client.api.get_image(image)))
 
 
 def save_large_image(path: Path) -> None:

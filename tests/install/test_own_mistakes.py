@@ -76,6 +76,11 @@ MISTAKES = {
         with_secret("user"),
         ("serves[user]", "Permission denied", 'secret_owners = { "/etc/user/key" = 1000 }'),
     ),
+    "a volume that only the image declares": Mistake(
+        "compose",
+        application("store", archive="store.tar", image="cdh-test-store:1"),
+        ("declares_its_data[store]", "web:/rows", "below volumes"),
+    ),
     "a file of images that is none": Mistake(
         "compose",
         application("junk", archive="junk.tar") | {"junk.tar": "junk" * 1_000_000},
@@ -152,6 +157,7 @@ def project(tmp_path, monkeypatch, engine):
     (tmp_path / "files").mkdir()
     (tmp_path / "cdh.toml").write_text('[overlay]\ndirectory = "files"\n')
     save_image(engine, tmp_path / "shop.tar")
+    save_image(engine, tmp_path / "store.tar", "cdh-test-store:1", "VOLUME /rows")
     with started_as(Invocation(command="cdh", project=tmp_path)):
         yield tmp_path
 

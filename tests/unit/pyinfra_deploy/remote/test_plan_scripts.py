@@ -31,6 +31,7 @@ class Root:
     def __init__(self, path):
         self.path, self.volumes, self.mounts = path, [], []
         self.bindings = None
+        self.labels = PROJECT | {"com.docker.compose.service": "sql"}
         self.write("run/.keep")
         self.write(f"{STATE}/db.started")
         self.write(f"{STATE}/db.files", "0644 0 conf/db.conf\n")
@@ -65,7 +66,7 @@ def root():
     class Docker(socketserver.StreamRequestHandler):
         def handle(self):
             request, _ = self.rfile.readline(), self.rfile.readline()
-            containers = [{"Id": "1", "Labels": PROJECT | {"com.docker.compose.service": "sql"}, "Mounts": made.mounts}]
+            containers = [{"Id": "1", "Labels": made.labels, "Mounts": made.mounts}]
             answer = {"Volumes": made.volumes} if b"/volumes" in request else containers
             answer = {"HostConfig": {"PortBindings": made.bindings}} if b"/containers/1/" in request else answer
             self.wfile.write(b"HTTP/1.0 200 OK\r\n\r\n" + json.dumps(answer).encode())
@@ -91,6 +92,14 @@ def test_a_volume_is_data_if_it_has_a_file_on_this_host(root):
     root.volume("unrelated")
     root.mounts.append({"Type": "volume", "Name": "anonymous", "RW": True})
     assert data_of(root) == {"db": ["volume db_data", "volume anonymous"]}
+
+
+def test_a_disposable_volume_is_no_data(root):
+    root.labels["consul-docker-host.disposable"] = "/cache, /tmp"
+    for name, target in (("db_pages", "/cache/pages"), ("db_data", "/cached")):
+        root.volume(name, Labels=PROJECT)
+        root.mounts.append({"Type": "volume", "Name": name, "Destination": target, "RW": True})
+    assert data_of(root) == {"db": ["volume db_data"]}
 
 
 @pytest.mark.parametrize("more", [{"Driver": "rexray/ebs"}, {"Options": {"type": "ext4", "device": "/dev/sdb"}}])
