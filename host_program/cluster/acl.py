@@ -13,8 +13,10 @@ from typing import Any, NamedTuple
 
 from host_program.cluster import manage, store
 from host_program.consul import api
+from host_program.consul.access import CLOSING
 from host_program.settings import Host, membership
 from host_program.system.files import read_text
+from host_program.system.http import NOT_FOUND
 from host_program.system.output import PROGRAM, say, shorten
 
 POLICY_FILES = f"/usr/share/{PROGRAM}/policies"
@@ -47,23 +49,60 @@ FORMER_RULES = {
     ),
 }
 ROTATION = f"{PROGRAM}-rotation"
+# The tokens of requests without a token that have rights to keys and sessions.
+LEVELS = ("read", "keys", "open")
+# Each of them has these policies too. They hold if a level's own policy is edited, and earlier releases keep them.
+DENYING = (*CLOSING, "deny-locks")
+KEPT_OPEN = "# No rule: this prefix was in use before the upgrade, so it stays open to requests without a token.\n"
 
 
 def policy(host: Host, name: str) -> dict[str, str]:
     """Create a policy from its file unless it exists, as an administrator may have changed it; return a link to it."""
     link = {"Name": f"{PROGRAM}-{name}"}
     if not manage.ask(host, f"acl/policy/name/{link['Name']}").is_ok:
-        manage.call(host, "PUT", "acl/policy", {**link, "Rules": _rules(host, name)})
+        is_in_use = name in CLOSING and _has_keys(host, CLOSING[name])
+        write_policy(host, name, KEPT_OPEN if is_in_use else _rules(host, name))
     return link
 
 
+def _has_keys(host: Host, prefix: str) -> bool:
+    """Return whether a prefix has keys; Consul does not record whether their program sends a token."""
+    listed = manage.ask(host, f"kv/{prefix}?keys&separator=/")
+    return listed.status != NOT_FOUND and bool(api.require(listed, is_ok=True).entries)
+
+
+def read_policy(host: Host, name: str) -> str:
+    """Return the rules that the cluster has for one of our policies; empty if it has none."""
+    return manage.ask(host, f"acl/policy/name/{PROGRAM}-{name}").text("Rules")
+
+
+def write_policy(host: Host, name: str, rules: str) -> None:
+    """Give one of our policies these rules, and create it if it is missing."""
+    stored = manage.ask(host, f"acl/policy/name/{PROGRAM}-{name}")
+    if stored.is_ok:
+        manage.call(host, "PUT", f"acl/policy/{stored.text('ID')}", {**stored.value, "Rules": rules})
+    else:
+        manage.call(host, "PUT", "acl/policy", {"Name": f"{PROGRAM}-{name}", "Rules": rules})
+
+
 def update_policies(host: Host) -> None:
-    """Give a policy this release's rules if it still has those of an earlier one; an administrator's are kept."""
+    """Give a cluster of an earlier release this one's rules; a policy that an administrator has edited is kept."""
     for name, (digests, change) in FORMER_RULES.items():
-        stored = manage.ask(host, f"acl/policy/name/{PROGRAM}-{name}")
-        if hashlib.sha256(stored.text("Rules").encode()).hexdigest() in digests and (rules := _rules(host, name)):
-            manage.call(host, "PUT", f"acl/policy/{stored.text('ID')}", {**stored.value, "Rules": rules})
+        if hashlib.sha256(read_policy(host, name).encode()).hexdigest() in digests and (rules := _rules(host, name)):
+            write_policy(host, name, rules)
             say(f"the policy {PROGRAM}-{name} is updated: {change}")
+    for token in manage.ask(host, "acl/tokens").entries:
+        if token["Description"] in {f"{PROGRAM}: {name}" for name in LEVELS}:
+            _link_policies(host, token, DENYING)
+
+
+def _link_policies(host: Host, token: Mapping[str, Any], names: Collection[str]) -> None:
+    """Add the policies that a token lacks, and keep its other rights."""
+    links = token.get("Policies") or []
+    linked = {link["Name"] for link in links}
+    if missing := [policy(host, name) for name in names if f"{PROGRAM}-{name}" not in linked]:
+        kept = {key: token[key] for key in ("Description", *RIGHTS) if key in token}
+        manage.call(host, "PUT", f"acl/token/{token['AccessorID']}", {**kept, "Policies": [*links, *missing]})
 
 
 def _rules(host: Host, name: str) -> str:
@@ -92,12 +131,13 @@ def create_keys_token(host: Host, open_token: str = "") -> None:
 
 
 def _create_token(host: Host, name: str, secret: str, present_secret: str) -> None:
-    """Create a token unless it exists, with the rights of the present one, or else with the policy of its name."""
+    """Create a token unless it exists, with the rights of the present one, or else with the policies of its name."""
     if not _describe(host, secret).is_ok:
         present = _describe(host, present_secret)
         rights = {key: present.pick(key) for key in RIGHTS if present.pick(key)}
         token = {"SecretID": secret, "Description": f"{PROGRAM}: {name}"}
-        manage.call(host, "PUT", "acl/token", token | (rights or {"Policies": [policy(host, name)]}))
+        names = (name, *DENYING) if name in LEVELS else (name,)
+        manage.call(host, "PUT", "acl/token", token | (rights or {"Policies": [policy(host, each) for each in names]}))
 
 
 def create_management(host: Host, secret: str, *, by: str = "") -> None:

@@ -24,6 +24,8 @@ FULL, OPEN, KEYS, READ, NAMES_ONLY = "full", "open", "keys", "read", "dns"
 # The levels at which a container may register services and update checks, and those at which it may change anything.
 REGISTERING = (FULL, OPEN)
 WRITING = (*REGISTERING, KEYS)
+# The policies that close a prefix of the KV store at every level of a cluster of `init`, with that prefix.
+CLOSING = {"deny-vault": "vault/", "deny-private": "private/"}
 LIST = "http_config.block_endpoints"
 # The keys that decide whether ACLs deny by default.
 ENABLED, POLICY = "acl.enabled", "acl.default_policy"

@@ -2,6 +2,9 @@
 
 The session has no health check, because the check of an agent fails while it restarts. It ends by its TTL if its owner
 dies, so the owner calls ``acquire`` again and again, both while it waits and while it holds the key.
+
+A container that may take locks may also end or renew any session of a host's node. So with our ACLs, the session is on
+a node of its own, which the policy deny-locks closes: https://developer.hashicorp.com/consul/docs/reference/acl/rule
 """
 
 from __future__ import annotations
@@ -17,6 +20,7 @@ from host_program.settings import Host
 
 SECONDS = 10.0
 NOT_FOUND = 404
+NODE = "consul-docker-host-locks"
 UUID = re.compile("[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 
 
@@ -50,15 +54,15 @@ class Lock:
     def acquire(self, name: str, seconds: int, value: str, *, node: str = "") -> bool:
         """Renew the session, or create one with this name and TTL, and return whether it holds the key.
 
-        Raise RefusedError if that is not known. A session ends with its node, and autopilot removes the node of a
-        server whose restart takes long:
+        Raise RefusedError if that is not known. Without our ACLs, the session is on ``node``. A session ends with its
+        node, and autopilot removes the node of a server whose restart takes long:
         https://developer.hashicorp.com/consul/docs/manage/scale/autopilot#dead-server-cleanup
         """
         renewal = f"session/renew/{quote(self.session, safe='')}"
         status, text = self._send("PUT", renewal) if self.session else (NOT_FOUND, "")
         if status == NOT_FOUND:
             self.session = ""
-            self.session = self._create(name, seconds, node)
+            self.session = self._create(name, seconds, NODE if self._register_node() else node)
         elif status != api.OK:
             raise RefusedError(status, text)
         status, text = self._send("PUT", f"kv/{self.key}?acquire={quote(self.session, safe='')}", value)
@@ -79,6 +83,16 @@ class Lock:
             return Holder(value, str(entry["Session"]), str(session["Name"]), str(session.get("Node")))
         except (ValueError, KeyError, TypeError):
             return None
+
+    def _register_node(self) -> bool:
+        """Put NODE into the catalog, and return True; False without our ACLs, or if the operator's token may not."""
+        if not self.host.has_our_acls:
+            return False
+        entry = {"Node": NODE, "Address": self.host.built_in.address}
+        status, text = self._send("PUT", "catalog/register", json.dumps(entry))
+        if status not in {api.OK, *api.REFUSED}:
+            raise RefusedError(status, text)
+        return status == api.OK
 
     def _create(self, name: str, seconds: int, node: str) -> str:
         wish: dict[str, Any] = {"Name": name, "TTL": f"{seconds}s", "LockDelay": "0s", "Behavior": "delete"}

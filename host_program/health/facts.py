@@ -20,6 +20,7 @@ from host_program.health.probes.names import Dnsmasq, Resolver, Upstreams
 from host_program.health.probes.network import Guard, Network, probe_guard, probe_network
 from host_program.health.probes.node import Node, are_servers_in_maintenance, probe_node
 from host_program.health.probes.ports import Holder
+from host_program.health.probes.prefixes import probe_prefixes
 from host_program.health.probes.published import Published, probe_published
 from host_program.health.probes.servers import (
     Isolation,
@@ -46,6 +47,7 @@ class Facts(NamedTuple):
     ``upstreams`` is None if dnsmasq does not answer. ``consul_name`` is the name under which Consul knows its own
     servers. ``listening`` are the ports of Consul and dnsmasq that are open at our address. ``outage`` is None unless a
     client reaches none of its servers. ``unusable`` is an answer of the agent that a probe could not use.
+    ``not_denied`` are the policies of a secure cluster whose prefix a request without a token can still read.
     """
 
     host: Host
@@ -74,6 +76,7 @@ class Facts(NamedTuple):
     services: Services
     isolation: Isolation
     unusable: api.Answer | None
+    not_denied: tuple[str, ...]
 
     def unit(self, name: str) -> Unit:
         """Return systemd's state of the unit."""
@@ -119,6 +122,7 @@ def gather(host: Host) -> Facts:
     http, dns = endpoints.http(host, config), endpoints.dns(host, config)
     agent = consul.ask_agent(host, http, config)
     servers_future = start_thread(lambda: probe_servers(host, agent))
+    prefixes_future = start_thread(lambda: probe_prefixes(host, agent))
     services_future = start_thread(lambda: probe_services(host, agent) if is_root else Services())
     certificates_future = start_thread(lambda: probe_certificates(host, agent, config))
     name, port = consul.own_name(host, agent, config), consul.dns_port(host, dns)
@@ -187,6 +191,7 @@ def gather(host: Host) -> Facts:
         cache=cache_future.result(),
         services=services_future.result(),
         isolation=isolation_future.result(),
+        not_denied=prefixes_future.result(),
         unusable=api.unusable.get(host.root),
     )
 

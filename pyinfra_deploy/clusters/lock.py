@@ -1,7 +1,7 @@
 """Prevent concurrent deploys to a cluster by a lock: a key in the KV store of each datacenter in the inventory.
 
-The session that holds the key is on the leader's node and has no health check, so a restart of an agent rarely ends it.
-It ends when the lock is released, or by its TTL if the deploy's machine has crashed.
+The host's program takes it (host_program/consul/lock.py), with a session that a restart of an agent rarely ends.
+That session ends when the lock is released, or by its TTL if the deploy's machine has crashed.
 """
 
 import getpass

@@ -5,6 +5,7 @@ from host_program.consul import releases
 from tests.support.packages import NAME
 
 KEY, QUERY_NAME = f"{NAME}/join", f"{NAME}-servers"
+CLOSED = ("vault/core/keyring", "private/password")
 NOBODY: set[str] = set()
 REGISTRARS = {"open", "services", "registrator"}
 
@@ -37,6 +38,11 @@ RIGHTS = {
     # Consul 2.1 needs this right for its feature gates.
     "GET /v1/operator/autopilot/configuration ": {"agent"},
     "GET /v1/peerings ": NOBODY,
+    # The keys that need a token, and the sessions of the package's locks.
+    **{f"{method} /v1/kv/{key} ": NOBODY for key in CLOSED for method in ("GET", "PUT", "DELETE")},
+    **{f"DELETE /v1/kv/{key[0]}?recurse ": NOBODY for key in CLOSED},
+    **{txn(verb, key): NOBODY for key in CLOSED for verb in ("set", "delete", "delete-tree")},
+    f'PUT /v1/session/create {{"Node": "{NAME}-locks"}}': NOBODY,
     # The package's own keys and query.
     f"GET /v1/kv/{KEY} ": {"join"},
     f"PUT /v1/kv/{KEY} 1": NOBODY,
@@ -74,6 +80,7 @@ RIGHTS = {
 RIGHTS = {line: allowed for line, allowed in RIGHTS.items() if releases.has(VERSION, line.split()[1])}
 # Consul answers these, and leaves out what the token may not read.
 LISTS = ["GET /v1/kv/?recurse ", "GET /v1/kv/?keys ", txn("get", KEY), txn("get-tree", "consul"), "GET /v1/query "]
+LISTS += [txn("get-tree", key[0]) for key in CLOSED]
 # Other requests whose answers could have a secret.
 DETOURS = [
     f"GET /v1/kv/{KEY}?raw ",

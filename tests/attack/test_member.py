@@ -15,7 +15,7 @@ from host_program.cluster import join_token
 from host_program.settings.membership import POLICIES
 from tests.attack.ask import STREAMS
 from tests.attack.conftest import RESOLV_CONF
-from tests.attack.rights import DETOURS, KEY, LISTS, QUERY_NAME, RIGHTS
+from tests.attack.rights import CLOSED, DETOURS, KEY, LISTS, QUERY_NAME, RIGHTS
 from tests.attack.test_api import AT, BLOCKED, ENDPOINTS, HERE, ask, outcome
 from tests.install.test_native_unit import ENGINE, UNIT
 from tests.support.members import DIRECTORY, MAKE_FRESH, SECONDS, as_root, init, join, token, voters
@@ -59,6 +59,7 @@ def cluster(lab, settled, server, app):
         token(server, "--server")
         text = token(server)
         join(client, text)
+        as_root(server, " && ".join(f"consul kv put {key} 1" for key in CLOSED))
         # A snapshot also leaves a copy of the cluster's state in Consul's data directory.
         as_root(server, "consul kv put article 1 && consul snapshot save /root/a.snap")
         for host in (server, client):
@@ -96,6 +97,7 @@ def assert_rights(cluster, host, prefix, policy, secret=""):
     assert [line for line, answer in got.items() if answer[0] == 0 or outcome(*answer) == BLOCKED] == []
     listed = "".join(got[line][1] for line in LISTS if got[line][0] == 200)
     assert (KEY in listed, QUERY_NAME in listed) == (policy == "join", False)
+    assert [key for key in CLOSED if key in listed] == []
     assert cluster.found_in(str(got)) == ({"join", *POLICIES} if policy == "join" else {policy})
 
 

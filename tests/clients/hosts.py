@@ -5,13 +5,14 @@ from dataclasses import dataclass
 from importlib.metadata import distribution as python_distribution
 from pathlib import Path
 
+from consul_docker_host.core.workspace import ROOT
 from consul_docker_host.testbed.consul import consul_image
 from consul_docker_host.testbed.distributions import select
 from consul_docker_host.testbed.host import Host
 from consul_docker_host.testbed.images import base_image, derived_image, prepare, put_file, system_recipe
 from tests.clients.steps import Location
 from tests.clients.table import FULL, INIT, PLAIN
-from tests.support import members
+from tests.support import documented, members
 from tests.support.cluster import FOLDER, GOSSIP, configure, give
 from tests.support.containers.namespace import CONTAINER
 from tests.support.packages import ADDRESS, NAME, SERVER_SETTINGS, wait_for_consul
@@ -72,6 +73,9 @@ def set_up(host, setup):
         on_host = {"DNS": f"{ADDRESS}:53"}
         lines = host.file(f"/etc/{NAME}/container.env").text.splitlines()
         in_container = on_host | dict(line.split("=", 1) for line in lines if not line.startswith("#"))
+    if setup == INIT:
+        created = host.output(documented.block_with(ROOT / "docs/operate/containers.md", "acl policy create"))
+        in_container["STORAGE_TOKEN"] = created.partition("SecretID:")[2].split()[0]
     locations = {
         "host": location(host, "host", LOGIN if setup == INIT else (), on_host),
         "cron": location(host, "cron", CRON, on_host),
@@ -117,7 +121,7 @@ def configure_package(host, setup):
     wait_for_consul(host)
     if setup == INIT:
         host.run(members.MAKE_FRESH, seconds=members.SECONDS)
-        # Vault, Connect and several commands register services.
+        # Connect and several commands register services.
         host.run([NAME, "set", "CONSUL_ACCESS=open"], seconds=members.SECONDS)
         members.init(host)
         # A container may read intentions, but not create this one.

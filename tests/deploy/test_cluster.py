@@ -116,7 +116,8 @@ def test_two_operators_do_not_deploy_at_once_and_a_server_holds_the_lock_for_a_c
     assert re.search(r"another deploy is running: \S+@\S+ since [\d-]+ [\d:]+ UTC \(deploy\)", second.output)
     assert f"consul kv delete {KEY}" in second.output
     assert "No key exists" in as_root(fleet.server, f"consul kv get {KEY}", check=False).output
-    assert json.loads(fleet.server.output(f"curl -sf {API}/session/list")) == []
+    header = f"sed 's/^/X-Consul-Token: /' /etc/{NAME}/cluster/management.token"
+    assert json.loads(fleet.server.output(f"{header} | curl -sf --header @- {API}/session/list")) == []
 
 
 def test_a_rotation_stops_for_a_silent_host_and_is_resumed(fleet):

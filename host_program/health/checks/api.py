@@ -37,6 +37,7 @@ def check(facts: Facts) -> Iterator[Finding]:
         yield _for_image(facts, _elsewhere(facts, at))
     elif agent.advertised:
         yield _answering(facts, at)
+        yield from map(_open_prefix, facts.not_denied)
     elif agent.itself.status >= FAILING:
         yield _failing(facts, agent.shown_place or at, agent.itself)
     elif consul.is_running(facts):
@@ -104,6 +105,15 @@ def _other_level(host: Host, text: str) -> Finding | None:
             f"upgrade {PROGRAM} on the servers; this host then gets their token within 5 minutes",
         )
     return None
+
+
+def _open_prefix(policy: str) -> Finding:
+    """Return the risk of a prefix that an upgrade has left open; like the former level, it is no warning."""
+    return ok(
+        f"any container can use the keys below {access.CLOSING[policy]} without a token; upgrade {PROGRAM} on the servers,"
+        f" give the programs that use these keys a token, and then run on a server: {PROGRAM} consul acl policy update"
+        f" -name {PROGRAM}-{policy} -rules @/usr/share/{PROGRAM}/policies/{policy}.hcl"
+    )
 
 
 def _elsewhere(facts: Facts, at: str) -> Finding:

@@ -2,13 +2,11 @@
 
 import json
 import subprocess
-import uuid
 from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
 
-from consul_docker_host.core.workspace import ROOT
 from host_program import state
 from host_program.cluster import acl, fetch, manage, renewal, store, upkeep
 from host_program.consul import access, api, secret_files
@@ -16,14 +14,11 @@ from host_program.consul.admin import maintenance
 from host_program.containers.registrar.options import read_options
 from host_program.health.checks import api as api_item
 from host_program.settings import FILE, LIBRARY, load_host, membership
-from host_program.system import netns
 from tests.host.cluster.member_kit import as_member, new_host, rendering, write
+from tests.host.cluster.server_kit import ADDRESS, new_tokens, running_server, secret_of, status
 from tests.host.dns_cluster import wait_until
-from tests.host.judge import start_judge
-from tests.support.needs import need
 from tests.support.programs import conda
 
-ADDRESS = "169.254.1.1"
 RECORD = state.FORMER_CHOICE("CONSUL_ACCESS")
 
 
@@ -108,59 +103,29 @@ def test_the_level_of_the_package_overrides_the_former_default(host, level):
     assert (default_token(host), RECORD.exists(host), finding(host)) == (f"{level}.token", False, "")
 
 
-def new_tokens():
-    return {name: f"{uuid.uuid4()}\n" for name in (*acl.MEMBER_FILES, membership.MANAGEMENT_TOKEN)}
-
-
 def create_older_tokens(host, files):
     """Create and publish the tokens as a server of release 0.8.0 does."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(acl, "create_keys_token", lambda *_: None)
+        patch.setattr(acl, "DENYING", ())
         acl.create_tokens(host, files)
         acl.publish(host, for_servers=False, new=files)
 
 
 @pytest.fixture
-def consul(host, tmp_path, monkeypatch):
-    """Make the host the only server of a real cluster of release 0.8.0, into whose network every request goes."""
-    need("root", "iproute2")
+def consul(host, tmp_path):
+    """Make the host the only server of a real cluster of release 0.8.0."""
     files = new_tokens()
     host = as_older_member(host, "server", files)
-    for policy in (ROOT / f"files{acl.POLICY_FILES}").iterdir():
-        write(host, f"{acl.POLICY_FILES}/{policy.name}", policy.read_text())
-    tokens = dict.fromkeys(("initial_management", "agent"), files[membership.MANAGEMENT_TOKEN].strip())
-    config = tmp_path / "agent.json"
-    config.write_text(json.dumps({"acl": {"enabled": True, "default_policy": "deny", "tokens": tokens}}))
-    arguments = ["-dev", f"-client={ADDRESS}", f"-config-file={config}"]
-    network = f"ip link set lo up && ip address add {ADDRESS}/32 dev lo"
-    judge = start_judge(arguments, tmp_path / "consul.log", network=network, address=ADDRESS)
-    exchange = api.exchange
-    try:
-        wait_until(lambda: "started" in judge.log.read_text(), "Consul starts")
-        monkeypatch.setattr(
-            api, "exchange", lambda *words, **keys: netns.inside(judge.network, lambda: exchange(*words, **keys))
-        )
-        wait_until(lambda: manage.ask(host, "acl/token/self").is_ok, "a leader")
-        wait_until(lambda: manage.ask(host, "catalog/nodes").value, "the node")
+    with running_server(host, tmp_path) as judge:
         create_older_tokens(host, files)
         yield judge
-    finally:
-        judge.end()
 
 
 @pytest.fixture
 def server(host, consul):
     assert consul.process.poll() is None
     return load_host(host.root)
-
-
-def status(host, method, path, document=None, token=""):
-    content = json.dumps(document).encode() if document else b""
-    return api.fetch(host, path, method=method, token=token, content=content)[0]
-
-
-def secret_of(host, name):
-    return store.read(host, f"{name}.token").strip()
 
 
 def is_valid(host, secret):
@@ -204,8 +169,14 @@ def test_a_container_writes_keys_and_takes_locks_but_changes_no_service(server):
     assert [status(server, *each) for each in attempts[:2]] == [200, 200]
 
 
+@pytest.fixture(scope="module")
+def traefik_program():
+    """Download it before the test enters Consul's network."""
+    return conda.TRAEFIK.path()
+
+
 @pytest.mark.slow
-def test_traefik_routes_by_the_catalog_without_a_token(server, consul):
+def test_traefik_routes_by_the_catalog_without_a_token(traefik_program, server):
     upkeep.refresh_keys_token(server)
     manage.call(server, "PUT", "agent/token/default", {"Token": secret_of(server, "keys")})
     # Consul's own API stands for the web server.
@@ -213,7 +184,7 @@ def test_traefik_routes_by_the_catalog_without_a_token(server, consul):
     assert status(server, "PUT", "agent/service/register", web, secret_of(server, "registrator")) == 200
     options = ("--global.checkNewVersion=false", "--entryPoints.web.address=127.0.0.1:8000")
     provider = (f"--providers.consulCatalog.{each}" for each in (f"endpoint.address={ADDRESS}:8500", "watch=true"))
-    with subprocess.Popen(["nsenter", f"--net={consul.network}", conda.TRAEFIK.path(), *options, *provider]) as traefik:
+    with subprocess.Popen([traefik_program, *options, *provider]) as traefik:
         try:
             wait_until(lambda: api.ask(server, "status/leader", token="", at=("127.0.0.1", 8000)).is_ok, "a route")
         finally:
