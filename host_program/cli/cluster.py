@@ -19,7 +19,7 @@ from host_program.cluster import (
     snapshot,
     store,
 )
-from host_program.settings import Host, load_host, membership
+from host_program.settings import Host, load_host
 from host_program.system.output import Failure, say, warn
 
 
@@ -30,8 +30,7 @@ def backup(host: Host, *, file: str = "") -> int:
             raise Failure("this host is a client; run this on a server")
         target = file
         if not target or os.path.isdir(target):
-            directory = target or found.path(found.values["BACKUP_DIR"] or membership.BACKUP_DIR)
-            target = backups.new_path(directory, "-manual")
+            target = backups.new_path(target or backups.own_directory(found), "-manual")
         is_stale = not snapshot.has_leader(found)
         backups.save(found, target, is_stale=is_stale)
     if is_stale:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import calendar
+import itertools
 import os
 import re
 import tempfile
@@ -67,9 +68,16 @@ def _prefix() -> str:
 
 
 def new_path(directory: str, suffix: str = "") -> str:
-    """Create the directory if it is missing, and return the path for a backup of this moment."""
+    """Create the directory if it is missing, and return a path for a backup of this moment that no file has."""
     os.makedirs(directory, mode=0o700, exist_ok=True)
-    return os.path.join(directory, f"{_prefix()}{time.strftime(STAMP, time.gmtime())}{suffix}.tar.gz")
+    stamps = (time.strftime(STAMP, time.gmtime(second)) for second in itertools.count(int(time.time())))
+    paths = (os.path.join(directory, f"{_prefix()}{stamp}{suffix}.tar.gz") for stamp in stamps)
+    return next(path for path in paths if not os.path.lexists(path))
+
+
+def own_directory(host: Host) -> str:
+    """Return the directory of a backup for which nobody has named one; BACKUP_DIR may be empty."""
+    return host.path(host.values["BACKUP_DIR"] or membership.BACKUP_DIR)
 
 
 def outdated(names: Iterable[str], new: str, keep: int) -> list[str]:

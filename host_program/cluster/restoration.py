@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import shlex
 from collections.abc import Callable
 from functools import partial
 
@@ -29,7 +30,7 @@ from host_program.consul.secret_files import MANAGEMENT
 from host_program.settings import SET, Host, membership
 from host_program.settings.membership import Member
 from host_program.system.certificates import read_public_key
-from host_program.system.files import write_private
+from host_program.system.files import sync, write_private
 from host_program.system.output import PROGRAM, Failure, say, shorten, warn
 from host_program.system.process import wait_until
 from host_program.system.threads import start_thread
@@ -45,6 +46,9 @@ def restore(host: Host, backup: Backup, confirm: Callable[[str], None]) -> None:
     saved = backup.manifest
     if store.is_forming(host):
         _require_same(host, backup)
+        # An interrupted restore may have left a cluster to which clients have written since.
+        if snapshot.has_leader(host) and snapshot.own_api(host).ask("kv/?keys&separator=/").entries:
+            _back_up(host)
         _rebuild(host, backup)
     elif host.member or preconditions.other_data(host, effective.read(host)):
         _require_same(host, backup)
@@ -60,11 +64,27 @@ def restore(host: Host, backup: Backup, confirm: Callable[[str], None]) -> None:
         if host.member and acl.read_rotation(host):
             raise Failure(f"a rotation is under way, and {UNCHANGED}; first run: {PROGRAM} rotate --finish")
         confirm(f"This replaces all keys, services and ACLs by those that {saved.node} saved at {saved.created}.")
+        _back_up(host)
         _load(host, backup)
         say(f"The cluster has the data of {saved.created}.")
     else:
         _require_gone(host, backup)
         _rebuild(_install_membership(host, backup) if saved.cluster else _install_settings(host, backup), backup)
+
+
+def _back_up(host: Host) -> None:
+    """Save the data that is about to be replaced, under a name that the timer never removes."""
+    directory = backups.own_directory(host)
+    try:
+        path = backups.new_path(directory, "-before-restore")
+        backups.save(host, path, is_stale=False)
+        sync(directory)
+    except (Failure, OSError) as error:
+        raise Failure(
+            f"the present data cannot be backed up first, so {UNCHANGED}: {error}; if {directory} is full or cannot be"
+            f" written, choose another directory: {SET} BACKUP_DIR=DIRECTORY"
+        ) from None
+    say(f"The present data is saved. To return to it, run: {PROGRAM} restore {shlex.quote(path)}")
 
 
 def _require_same(host: Host, backup: Backup) -> None:
@@ -178,6 +198,7 @@ def _rebuild(host: Host, backup: Backup) -> None:
     _wait_for_leader(host)
     if host.member:
         acl.create_keys_token(host)
+        acl.update_policies(host)
         quorum.note_server_count(host, len(backup.manifest.servers))
     _report(host, backup)
 
@@ -207,10 +228,16 @@ def _create_token(host: Host) -> None:
 
 
 def _load(host: Host, backup: Backup) -> None:
+    is_running = host.member is not None and not host.member.is_forming
+    # An older backup would open these prefixes again.
+    closing = {name: rules for name in access.CLOSING if is_running and (rules := acl.read_policy(host, name))}
     with snapshot.unblocked(host, "snapshot") as agent:
         snapshot.upload(agent, backup.snapshot, backup.size)
-        if host.member and not host.member.is_forming:
+        if is_running:
             _keep_secrets(host, backup)
+            for name, rules in closing.items():
+                acl.write_policy(host, name, rules)
+            acl.update_policies(host)
         try:
             members, nodes = agent.items("agent/members"), agent.items("catalog/nodes")
         except Failure as failure:

@@ -97,8 +97,11 @@ def test_a_running_cluster_gets_its_data_back(hosts):
     assert "is damaged or no backup" in refusal(first, "restore /root/cut.tar.gz --yes")
     assert "without a terminal, add --yes" in refusal(first, f"restore {BACKUP}")
     assert client.output("consul kv get -recurse kept/") == "kept/later:1"
-    follow(first, f"restore {BACKUP} --yes")
+    way_back = follow(first, f"restore {BACKUP} --yes").partition("To return to it, run: ")[2].splitlines()[0]
     assert has_keys(client)
+    first.run(f"{way_back} --yes", seconds=SECONDS)
+    assert client.output("consul kv get -recurse kept/") == "kept/later:1"
+    follow(first, f"restore {BACKUP} --yes")
 
 
 def test_a_new_host_takes_a_dead_servers_name(hosts):

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import json
 import os
+import shlex
+import time
 from collections.abc import Sequence
 from typing import Any
 from urllib.parse import quote
@@ -19,7 +21,7 @@ from host_program.settings import APPLY, FILE, Host
 from host_program.system import sockets, systemd
 from host_program.system.files import read_text
 from host_program.system.http import OK, Address, target_of, with_port
-from host_program.system.output import Failure, say, shorten, warn
+from host_program.system.output import PROGRAM, Failure, say, shorten, warn
 from host_program.system.process import pass_through
 
 # The commands that concern the agent itself, so that its unit can stand in for the API.
@@ -137,6 +139,8 @@ def refuse_settings(host: Host, arguments: list[str]) -> None:
 def run_on(host: Host, agent: RootAgent, arguments: list[str]) -> int:
     """Run a command on an agent; `keyring` also takes @FILE, because everybody can read a command's arguments."""
     action, *words = arguments[1:] or [""]
+    if subcommands.name_of(arguments) == "snapshot" and action == "restore" and words:
+        _save_snapshot(agent, *words)
     if arguments[0] != "keyring" or action not in CHANGES or len(words) != 1 or not words[0].startswith("@"):
         return agent.run(*arguments)
     path = words[0][1:]
@@ -147,6 +151,15 @@ def run_on(host: Host, agent: RootAgent, arguments: list[str]) -> int:
     if status != OK:
         raise Failure(f"the cluster refused the key in {path}: {shorten(answer.decode(errors='replace'))}")
     return 0
+
+
+def _save_snapshot(agent: RootAgent, *words: str) -> None:
+    """Save the data that `snapshot restore` with these options and file would replace, beside that file."""
+    *options, file = words
+    path = f"{file}.replaced-{time.strftime('%Y%m%dT%H%M%SZ', time.gmtime())}"
+    if agent.run("snapshot", "save", *options, path):
+        raise Failure("the present data cannot be saved beside the snapshot, so nothing is restored; correct that")
+    say(f"The present data is saved. To return to it, run: {PROGRAM} consul snapshot restore {shlex.quote(path)}")
 
 
 def send_to_keyring(host: Host, agent: RootAgent, method: str, key: str = "") -> tuple[int, bytes]:
