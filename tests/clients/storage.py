@@ -16,7 +16,7 @@ api_addr      = "http://127.0.0.1:8200"
 disable_mlock = true
 """
 # In a cluster of `init`, this is the token that the manual creates. Other clusters have no ACLs.
-WITH_TOKEN = "CONSUL_HTTP_TOKEN=$STORAGE_TOKEN"
+AS_VAULT = "CONSUL_HTTP_TOKEN=$STORAGE_TOKEN"
 VAULT = Client(
     name="Vault",
     version=conda.VAULT.version,
@@ -24,7 +24,7 @@ VAULT = Client(
     steps=(
         Step(
             name="server",
-            daemon=f"sh -c '{WITH_TOKEN} exec vault server -config=vault.hcl'",
+            daemon=f"sh -c '{AS_VAULT} exec vault server -config=vault.hcl'",
             command="curl -sS $VAULT_ADDR/v1/sys/seal-status",
             shows=r'"initialized":false.*"storage_type":"consul"',
             wait=30,
@@ -53,7 +53,7 @@ VAULT = Client(
             shows=r"^Success! Data written to: kv/shop$",
         ),
         Step(name="read", command="vault read -field=colour kv/shop", shows=r"\Ablue$"),
-        Step(name="keys", command=f"{WITH_TOKEN} consul kv get -keys -separator= vault/$LOCATION/", shows=r"/shop$"),
+        Step(name="keys", command=f"{AS_VAULT} consul kv get -keys -separator= vault/$LOCATION/", shows=r"/shop$"),
         Step(name="service", command="consul catalog services -tags | grep ^vault", shows=r"active", wait=20),
     ),
 )

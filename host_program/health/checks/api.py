@@ -110,9 +110,10 @@ def _other_level(host: Host, text: str) -> Finding | None:
 def _open_prefix(policy: str) -> Finding:
     """Return the risk of a prefix that an upgrade has left open; like the former level, it is no warning."""
     return ok(
-        f"any container can use the keys below {access.CLOSING[policy]} without a token; upgrade {PROGRAM} on the servers,"
-        f" give the programs that use these keys a token, and then run on a server: {PROGRAM} consul acl policy update"
-        f" -name {PROGRAM}-{policy} -rules @/usr/share/{PROGRAM}/policies/{policy}.hcl"
+        f"any container can use the keys below {access.CLOSING[policy]} without a token; upgrade {PROGRAM} on the"
+        " servers, give the programs that use these keys a token, and then run on a server:"
+        f" {PROGRAM} consul acl policy update -name {PROGRAM}-{policy}"
+        f" -rules @/usr/share/{PROGRAM}/policies/{policy}.hcl"
     )
 
 

@@ -3,9 +3,9 @@
 import contextlib
 import json
 import os
-import shlex
 import subprocess
 import uuid
+from pathlib import Path
 
 from consul_docker_host.core.workspace import ROOT
 from host_program.cluster import acl, manage, store
@@ -39,7 +39,7 @@ def running_server(host, directory):
     with contextlib.ExitStack() as stack:
         stack.callback(judge.end)
         wait_until(lambda: "started" in judge.log.read_text(), "Consul starts")
-        outside, inside = (stack.enter_context(open(path, "rb")) for path in ("/proc/self/ns/net", judge.network))  # noqa: PTH123
+        outside, inside = (stack.enter_context(Path(each).open("rb")) for each in ("/proc/self/ns/net", judge.network))
         os.setns(inside, os.CLONE_NEWNET)
         stack.callback(os.setns, outside, os.CLONE_NEWNET)
         wait_until(lambda: manage.ask(host, "acl/token/self").is_ok, "a leader")
@@ -61,12 +61,11 @@ def use_level(host, name):
     manage.call(host, "PUT", "agent/token/default", {"Token": secret_of(host, name)})
 
 
-def run_consul(host, line):
-    """Run a line that begins with `consul-docker-host consul` by Consul's own program, as root; return its output."""
-    program, command, *words = shlex.split(line.replace("@/", f"@{host.root}/"))
-    assert (program, command) == ("consul-docker-host", "consul")
+def run_consul(host, lines):
+    """Run lines of `consul-docker-host consul` by Consul's own program, as root; return their output."""
+    script = lines.replace("consul-docker-host consul ", f"{consul_program()} ").replace("@/", f"@{host.root}/")
     variables = {"CONSUL_HTTP_ADDR": f"{ADDRESS}:8500", "CONSUL_HTTP_TOKEN": manage.token(host)}
-    return subprocess.check_output([consul_program(), *words], env=variables, text=True)
+    return subprocess.check_output(["/bin/sh", "-ec", script], env=variables, text=True)
 
 
 def new_server(rendered, root):

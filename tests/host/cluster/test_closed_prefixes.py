@@ -127,7 +127,5 @@ def test_a_rotation_keeps_them_closed_also_by_a_server_that_does_not_know_them(s
 def test_the_token_of_the_manual_opens_only_vaults_prefix(server):
     acl.create_tokens(server)
     block = documented.block_with(ROOT / "docs/operate/containers.md", "acl policy create")
-    policy, token = (f"consul-docker-host {each}" for each in block.split("consul-docker-host ")[1:])
-    run_consul(server, policy)
-    secret = run_consul(server, token).partition("SecretID:")[2].split()[0]
+    secret = run_consul(server, block).partition("SecretID:")[2].split()[0]
     assert [status(server, "PUT", f"kv/{key}", token=secret) for key in SECRETS] == [200, 403]

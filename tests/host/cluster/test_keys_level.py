@@ -8,7 +8,7 @@ from types import SimpleNamespace
 import pytest
 
 from host_program import state
-from host_program.cluster import acl, fetch, manage, renewal, store, upkeep
+from host_program.cluster import acl, fetch, manage, renewal, upkeep
 from host_program.consul import access, api, secret_files
 from host_program.consul.admin import maintenance
 from host_program.containers.registrar.options import read_options

@@ -65,7 +65,7 @@ def test_the_named_file_undoes_a_restore_also_within_one_second(server, capsys, 
         cluster.restore(server, file=files[-1], yes=True)
         assert (value_of(server), Path(files[-1]).read_bytes()) == (expected, content)
         name, file = way_back(capsys.readouterr().out)
-        assert (name, os.stat(file).st_mode & 0o777) == ("restore", 0o600)  # noqa: PTH116
+        assert (name, Path(file).stat().st_mode & 0o777) == ("restore", 0o600)
         files.append(file)
     assert len(set(files)) == 4
     assert backups.outdated([Path(file).name for file in files], "new", 1) == []
