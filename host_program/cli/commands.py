@@ -205,7 +205,8 @@ BACKUP_DIR. Without a leader it saves what this server has.""",
         operand="file",
         usage="FILE [--yes]",
         details="""
-On a server of the same cluster it replaces all data, after a confirmation.
+On a server of the same cluster it replaces all data, after a confirmation and
+a backup of that data into BACKUP_DIR.
 A host that is in no cluster becomes the only server, and the clients that still
 run come back. A new host first stops the applications that keep data, or that
 the backup's server did not run, and sets APPLICATIONS to the others.
