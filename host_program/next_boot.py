@@ -46,7 +46,7 @@ OF_SYSTEM = (
 )
 INTERFACES = "/sys/class/net/"
 # The host changes these as it runs, and no start reads them.
-CHANGING = (state.NEXT_BOOT, state.GUARD_RULES_SAVED, state.CONSUL_DATA)
+CHANGING = (state.NEXT_BOOT, state.GUARD_RULES_SAVED, state.MEMBERS, state.CONSUL_DATA)
 
 
 def main(host: Host, arguments: list[str]) -> int:

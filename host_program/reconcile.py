@@ -19,7 +19,7 @@ from host_program.consul.rendering import render as consul_render
 from host_program.consul.restarting import restart as consul_restart
 from host_program.containers import docker_dns
 from host_program.dns import plan as dns_plan
-from host_program.firewall import firewall_block, port_facts
+from host_program.firewall import firewall_block, metadata, port_facts
 from host_program.firewall import plan as firewall_plan
 from host_program.settings import Host, load_host, shell
 from host_program.system import changes, process_table, queries, scripts, systemd, unit_files
@@ -163,6 +163,7 @@ class Reconciliation:
     def _guard(self, dnsmasq: dns_plan.DnsmasqPlan) -> Iterator[Change]:
         if self.host.built_in.guard:
             with self._locked(state.GUARD_LOCK):
+                yield from metadata.record(self.host)
                 # A module that the kernel lacked may be there by now.
                 yield from firewall_plan.make(
                     self.host, local_networks_only=dnsmasq.local_networks_only, retry_missing=not self.is_dry

@@ -158,6 +158,8 @@ DOCKER_BRIDGES = _runtime("docker-bridges", "firewall")  # the bridges that Dock
 CLUSTER_PORT_PUBLISHED = _runtime("published", "firewall")  # uptime when a container last had a port of the cluster
 PRIVATE_PORTS = _named(STATE, ".ports")  # by application: the ports that other networks do not reach
 PRIVATE_PORTS_SEEN = _stored("ports.seen", "firewall")  # the agent's address, and the ports that Docker has chosen
+RESTRICTED_PORTS = _named(STATE, ".restricted")  # those of PRIVATE_PORTS that public addresses have never reached
+MEMBERS = _stored("members.json", "firewall")  # the public addresses of the cluster's members
 FIREWALL_BLOCK = _stored("cut-off", "firewall")  # how another firewall drops DNS queries, and the remedy
 REFUSED_CONTAINERS = _stored("refused-containers", "firewall")  # marker: the guard rejects containers' DNS queries
 

@@ -1,4 +1,4 @@
-"""Give the guard the private ports of applications, which it closes to the host's other networks."""
+"""Give the guard the private ports of applications, which it closes to other networks and to public addresses."""
 
 from __future__ import annotations
 
@@ -36,15 +36,20 @@ def record(application: Application, ports: Sequence[Port] | None) -> None:
     host, path = application.host, state.PRIVATE_PORTS(application.name)
     if not host.built_in.guard:
         return
-    is_affected = ports or _recorded(application)
+    restricted = state.RESTRICTED_PORTS(application.name)
+    affected = list(dict.fromkeys([*_recorded(application), *(ports or ())]))
     if ports is None:
         path.remove(host)
+        restricted.remove(host)
     else:
         os.makedirs(os.path.dirname(host.path(path)), exist_ok=True)
+        # First, and with the ports that go, because a recorded port that is not in this file counts as a former one.
+        new = private_ports.without(affected, port_facts.former_ports(host, application.name))
+        replace_file(host.path(restricted), json.dumps(new).encode(), name=restricted)
         replace_file(host.path(path), json.dumps(ports).encode(), name=path)
         os.utime(host.path(path))
     # A host whose nft has never worked runs without the guard, which `check` reports.
-    if is_affected and state.GUARD_RULES_SAVED.exists(host) and not monitor.reconcile(host)[1]:
+    if affected and state.GUARD_RULES_SAVED.exists(host) and not monitor.reconcile(host)[1]:
         raise compose.StartError("the guard cannot close its ports to other networks", f"see {PROGRAM} check")
 
 

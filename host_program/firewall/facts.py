@@ -9,7 +9,7 @@ from typing import NamedTuple
 
 from host_program import state
 from host_program.consul import access
-from host_program.firewall import consul_user, interfaces, port_facts
+from host_program.firewall import consul_user, interfaces, metadata, port_facts
 from host_program.firewall.bridges import ENGINE_NAME, Bridge, Names, survey
 from host_program.firewall.consul_user import ConsulUser
 from host_program.settings import Host
@@ -65,6 +65,7 @@ class Facts(NamedTuple):
     accepting_local: frozenset[str]
     kernel: Kernel
     ports: port_facts.PortFacts
+    metadata: metadata.Metadata
 
 
 def observe(host: Host, *, local_networks_only: bool | None = None) -> Facts:
@@ -94,6 +95,7 @@ def observe(host: Host, *, local_networks_only: bool | None = None) -> Facts:
         ),
         kernel=_observe_kernel(host),
         ports=port_facts.observe(host, network),
+        metadata=metadata.observe(host, network),
     )
 
 

@@ -2,7 +2,7 @@
 
 It sleeps until the kernel reports a change. A container that starts or ends changes only the copy of the interfaces in
 memory; the host is observed again when the policy would differ, and once a minute. A host with private
-ports also follows the answers of Docker and of the agent.
+ports also follows the answers of Docker and of the agent, and the cluster's members.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ import time
 from collections.abc import Callable
 
 from host_program import state
-from host_program.firewall import facts, nft, plan, port_facts
+from host_program.firewall import facts, members, metadata, nft, plan, port_facts
 from host_program.firewall.events import Events, Subscription, replace_address
 from host_program.firewall.policy import decide
 from host_program.settings import LIBRARY, Host, load_host
@@ -29,7 +29,7 @@ REPEAT_SECONDS = 10
 MAX_PAUSE = 3
 # Docker names a random port, and the agent its address, only a while after the start, and the kernel reports neither.
 ASK_SECONDS = 15
-# The pauses of a host with private ports: while it asks, and while it only looks for a start of the agent.
+# The pauses of a host with private ports: while it asks, and while it only follows the members and the agent's starts.
 ASK_PAUSE, START_PAUSE = 0.2, 2
 
 
@@ -37,6 +37,7 @@ def reconcile(host: Host, *, retry_missing: bool = False) -> tuple[plan.Plan, bo
     """Give the host the wanted rules; return the plan, and whether it succeeded."""
     with locked(host.path(state.GUARD_LOCK)):
         port_facts.refresh(host)
+        changes.execute(metadata.record(host))
         made = plan.make_if_answered(host, retry_missing=retry_missing)
         is_ok = changes.execute(made.changes)
         if is_ok:
@@ -66,7 +67,8 @@ def watch(host: Host, on_ready: Callable[[], object]) -> None:
         if _installation(host) != installation:
             return
         is_due = time.monotonic() >= due
-        if monitor.has_new_answers(events) or is_due or is_table_changed or monitor.needs_look(events):
+        has_news = monitor.has_new_answers(events) or monitor.has_new_members()
+        if has_news or is_due or is_table_changed or monitor.needs_look(events):
             monitor.look()
         if is_due or events.has_deletion:
             monitor.report_address()
@@ -84,7 +86,7 @@ class Monitor:
         self._has_acted = False
         self._last_action = float("-inf")
         self._repeats = 0
-        self._agent_start = 0.0
+        self._agent_start = self._members_due = 0.0
         self._ask_docker_until = self._ask_agent_until = time.monotonic() + ASK_SECONDS
         self.look()
         self.report_address()
@@ -119,6 +121,13 @@ class Monitor:
         if self.pause != ASK_PAUSE:
             return False
         return port_facts.ask(self.host, with_agent=now < self._ask_agent_until) != port_facts.last_seen(self.host)
+
+    def has_new_members(self) -> bool:
+        """Return whether the members that private ports admit have changed; Consul has no way to wait for that."""
+        if self.pause == INTERVAL or time.monotonic() < self._members_due:
+            return False
+        self._members_due = time.monotonic() + START_PAUSE
+        return members.ask(self.host) != members.recorded(self.host)
 
     def needs_look(self, events: Events) -> bool:
         """Apply the notifications to the known interfaces, and return whether anything of ours may have to change."""

@@ -8,6 +8,7 @@ from host_program.consul import access
 from host_program.firewall.bridges import Bridges, as_number, classify
 from host_program.firewall.consul_user import ConsulUser
 from host_program.firewall.facts import PUBLISHED_SECONDS, Facts, Kernel
+from host_program.firewall.metadata import Metadata
 from host_program.firewall.port_facts import PortFacts
 from host_program.settings import Host
 
@@ -31,6 +32,7 @@ class Policy(NamedTuple):
     kernel: Kernel
     is_refusing: bool
     ports: PortFacts
+    metadata: Metadata
 
 
 def decide(host: Host, facts: Facts) -> Policy:
@@ -59,4 +61,5 @@ def decide(host: Host, facts: Facts) -> Policy:
         kernel=facts.kernel,
         is_refusing=facts.is_refusing,
         ports=facts.ports,
+        metadata=facts.metadata,
     )

@@ -1,4 +1,4 @@
-"""Observe the private ports of this host's applications, and the address of the cluster, at which they answer."""
+"""Observe the private ports of this host's applications, the address of the cluster, and whom they answer there."""
 
 from __future__ import annotations
 
@@ -10,13 +10,16 @@ from typing import Any, NamedTuple
 
 from host_program import state
 from host_program.consul import advertise, api, private_network
+from host_program.firewall import members
 from host_program.firewall.interfaces import Network
-from host_program.firewall.private_ports import PUBLIC, Port, numbers
+from host_program.firewall.private_ports import PUBLIC, Port, numbers, without
 from host_program.settings import Host
 from host_program.system import changes, docker
 from host_program.system.files import matching, read_text
 
 SECONDS = 1.0
+FORMER_KEY = "FORMER_PORTS"
+RESTRICTED = "restricted"
 # As nft names them, by whether an address has a colon.
 FAMILIES = ("ip", "ip6")
 # The address that the registrar publishes in place of the agent's.
@@ -27,7 +30,8 @@ class Seen(NamedTuple):
     """The last answers of the agent and of Docker.
 
     ``chosen`` has the family, the protocol and the number of each random port; Docker may choose one for each
-    family. ``others`` has the bridge, the protocol and the container's port of each one that is alike, but not private.
+    family. RESTRICTED follows unless it is a former port. ``others`` has the bridge, the protocol and the container's
+    port of each one that is alike, but not private.
     """
 
     address: str = ""
@@ -45,18 +49,27 @@ class PortFacts(NamedTuple):
     not_private: tuple[tuple[str, ...], ...] = ()
     # The cluster's addresses with their interfaces. That of an address on a loopback or dummy interface is empty.
     entrances: tuple[tuple[str, str], ...] = ()
+    members: tuple[str, ...] = ()
+    # Those of ``private`` that public addresses still reach.
+    former: tuple[tuple[str, ...], ...] = ()
 
     def closes(self, address: str, protocol: str, number: int) -> bool:
-        """Return whether other machines get no answer from a port at this address of the host."""
+        """Return whether a port at this address of the host is a private one."""
         kind = (FAMILIES[":" in address], protocol)
-        is_private = any(each[:2] == kind and number in numbers(each[2]) for each in self.private)
-        return is_private and all(address != each for _, each in self.entrances)
+        return any(each[:2] == kind and number in numbers(each[2]) for each in self.private)
 
 
 def recorded(host: Host) -> dict[str, list[Port]]:
     """Return the private ports of each application."""
     paths = matching(host, state.PRIVATE_PORTS("*"))
     return {os.path.basename(path).rpartition(".")[0]: [Port(*each) for each in _read(host, path)] for path in paths}
+
+
+def former_ports(host: Host, application: str) -> list[Port]:
+    """Return the private ports that release 0.9.0 has recorded, and has left open to public addresses."""
+    paths = (state.PRIVATE_PORTS(application), state.RESTRICTED_PORTS(application))
+    ports, restricted = ([Port(*each) for each in _read(host, path)] for path in paths)
+    return without(ports, restricted)
 
 
 def last_seen(host: Host) -> Seen:
@@ -66,18 +79,34 @@ def last_seen(host: Host) -> Seen:
 
 def observe(host: Host, network: Network) -> PortFacts:
     """Read only files and the network, so that every user and every unit comes to the same rules."""
-    ports = [port for each in recorded(host).values() for port in each]
+    applications = recorded(host)
+    ports = [port for each in applications.values() for port in each]
     if not ports:
         return PortFacts()
     seen = last_seen(host)
-    fixed = [(family, each.protocol, each.published) for each in ports if not each.is_random for family in FAMILIES]
+    entrances = tuple(sorted(set(_entrances(host, network, seen.address))))
+    is_kept = host.values[FORMER_KEY] == "open" and any(_has_public_route(network, *each) for each in entrances)
+    former = [port for name in applications for port in former_ports(host, name)] if is_kept else []
     random = [(port.protocol, port.target, _choice(host, port)) for port in ports if port.is_random]
     return PortFacts(
-        private=tuple(sorted({*fixed, *map(tuple, seen.chosen)})),
+        private=_on_host(ports, seen.chosen),
         random=tuple(sorted(set(random))),
         not_private=tuple(map(tuple, seen.others)),
-        entrances=tuple(sorted(set(_entrances(host, network, seen.address)))),
+        entrances=entrances,
+        members=tuple(sorted(members.recorded(host))),
+        former=_on_host(former, [each for each in seen.chosen if former and RESTRICTED not in each]),
     )
+
+
+def _on_host(ports: Sequence[Port], chosen: Sequence[Sequence[str]]) -> tuple[tuple[str, ...], ...]:
+    fixed = [(family, each.protocol, each.published) for each in ports if not each.is_random for family in FAMILIES]
+    return tuple(sorted({*fixed, *(tuple(each[:3]) for each in chosen)}))
+
+
+def _has_public_route(network: Network, device: str, address: str) -> bool:
+    """Return whether a caller with a public address can have used this entrance; a cloud may translate one to it."""
+    destinations = (address, *(route.destination for route in network.routes if route.device == device))
+    return not device or not all(map(members.PRIVATE.match, destinations))
 
 
 def refresh(host: Host) -> None:
@@ -85,6 +114,7 @@ def refresh(host: Host) -> None:
     if any(recorded(host).values()):
         text = json.dumps(ask(host))
         changes.execute(changes.optional(changes.write(host, "guard", state.PRIVATE_PORTS_SEEN, text.encode())))
+        members.refresh(host)
 
 
 def ask(host: Host, *, with_agent: bool = True) -> Seen:
@@ -97,6 +127,7 @@ def ask(host: Host, *, with_agent: bool = True) -> Seen:
     containers = docker.ask_socket(host, "/containers/json", seconds=SECONDS) if docker.may_ask() else None
     if not isinstance(containers, list):
         return last._replace(address=address)
+    former = {(name, port) for name in dict(random) for port in former_ports(host, name)}
     chosen: set[tuple[str, ...]] = set()
     others: set[tuple[str, ...]] = set()
     for container in containers:
@@ -105,12 +136,14 @@ def ask(host: Host, *, with_agent: bool = True) -> Seen:
         for each in container.get("Ports") or ():
             protocol, target, number = each["Type"], str(each["PrivatePort"]), each.get("PublicPort")
             alike = [
-                [name, port.service]
+                (name, port)
                 for name, port in random
                 if (port.protocol, port.target) == (protocol, target) and number in numbers(_choice(host, port))
             ]
-            if owner in alike and str(number) not in PUBLIC:
-                chosen.add((FAMILIES[":" in each["IP"]], protocol, str(number)))
+            own = {(name, port) for name, port in alike if [name, port.service] == owner}
+            if own and str(number) not in PUBLIC:
+                mark = () if own & former else (RESTRICTED,)
+                chosen.add((FAMILIES[":" in each["IP"]], protocol, str(number), *mark))
             elif alike:
                 others.update((f"br-{network['NetworkID'][:12]}", protocol, target) for network in networks)
     return Seen(address, sorted(map(list, chosen)), sorted(map(list, others)))

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import Any, NamedTuple
 
 PUBLIC = ("80", "443")
@@ -26,11 +26,18 @@ class Port(NamedTuple):
         """The entry of `ports` that opens it on every network."""
         return f"0.0.0.0:{self.published}:{self.target}/{self.protocol}".removesuffix("/tcp")
 
+    @property
+    def name(self) -> str:
+        """What messages call it."""
+        port = f"port {self.published}" if self.published else f"the random port for {self.target}"
+        return f"{port}/{self.protocol}".removesuffix("/tcp") + f" of {self.service}"
+
     def describe(self) -> str:
         """Return what a plan says after its verb."""
-        port = f"port {self.published}" if self.published else f"the random port for {self.target}"
-        name = f"{port}/{self.protocol}".removesuffix("/tcp")
-        return f'{name} of {self.service} to other networks; to keep it open: ports: ["{self.opened}"]'
+        return (
+            f"{self.name} to other networks and public addresses; to keep it open, as a load balancer that keeps"
+            f' clients\' addresses needs: ports: ["{self.opened}"]'
+        )
 
 
 def numbers(text: str) -> range:
@@ -41,8 +48,29 @@ def numbers(text: str) -> range:
 
 def of_services(services: Mapping[str, Any]) -> list[Port]:
     """Return the private ports of services as `docker compose config` prints them, with neighbours as ranges."""
+    return _join(_entries(services))
+
+
+def without(ports: Iterable[Port], others: Collection[Port]) -> list[Port]:
+    """Return what remains of the ports. A fixed port is the same to its callers whichever container is behind it."""
+    remaining = [each for port in ports if port not in others for each in _split(port)]
+    taken = {_identity(each) for port in others for each in _split(port)} if remaining else set()
+    return _join(each for each in remaining if _identity(each) not in taken)
+
+
+def _identity(port: Port) -> tuple[str, ...]:
+    return port if port.is_random else (port.protocol, port.published)
+
+
+def _split(port: Port) -> list[Port]:
+    if "-" not in port.target:
+        return [port]
+    return [Port(*port[:2], *map(str, pair)) for pair in zip(numbers(port.published), numbers(port.target))]
+
+
+def _join(ports: Iterable[Port]) -> list[Port]:
     joined: list[Port] = []
-    for port in sorted(set(_entries(services)), key=lambda each: (each[:2], *(_order(text) for text in each[2:]))):
+    for port in sorted(set(ports), key=lambda each: (each[:2], *(_order(text) for text in each[2:]))):
         if joined and joined[-1][:2] == port[:2] and all(map(_follows, joined[-1][2:], port[2:])):
             ends = (f"{numbers(former)[0]}-{text}" for former, text in zip(joined.pop()[2:], port[2:]))
             joined.append(Port(*port[:2], *ends))

@@ -18,6 +18,7 @@ from collections.abc import Collection, Iterator, Mapping
 from typing import Any
 
 from host_program.firewall.bridges import DEFAULT_BRIDGES
+from host_program.firewall.members import PRIVATE_NETWORKS
 from host_program.firewall.policy import Policy
 
 TABLE = "consul_docker_host"
@@ -232,24 +233,36 @@ chain forward {
 %end
 
 %if applications has_private_ports
-# Who reaches the private ports of applications. A connection from before the rules goes on.
+# Which other machines reach the private ports of applications, at the cluster's address.
+chain callers {
+    $family saddr $callers return
+    # The first condition only names the protocol, in a way that every nft prints alike.
+    %for protocol number in former
+    $protocol dport != 0 ct original proto-dst $number return
+    %end
+    drop
+}
+# Another network may have a route to the cluster's address, so the interface counts too.
+chain entrances {
+    %for device entrance in entrances
+    %if device
+    iifname "$device" ct original $family daddr $entrance goto callers
+    %end
+    %if !device
+    ct original $family daddr $entrance goto callers
+    %end
+    %end
+    drop
+}
+# The host and its containers reach them at any address. A connection from before the rules goes on.
 chain private {
     tcp flags & (syn | ack) != syn return
     iifname "lo" return
     iifname "$interface" return
-    # Another network may have a route to the cluster's address, so the interface counts too.
-    %for device entrance in entrances
-    %if device
-    iifname "$device" ct original $family daddr $entrance return
-    %end
-    %if !device
-    ct original $family daddr $entrance return
-    %end
-    %end
     iifname "$patterns" return
-    iifname "$outward" drop
+    iifname "$outward" goto entrances
     meta iifkind "$container_kinds" return
-    drop
+    goto entrances
 }
 %if random
 # Docker chooses a random port when the container starts. Until the watch has seen it, a port on a network of Compose
@@ -265,6 +278,19 @@ chain unseen {
     %end
 }
 %end
+%end
+
+%if is_metadata_closed
+# Keeps containers from the cloud's credentials, which can read the join token. Some services are DNS servers too.
+chain cloud {
+    iifname "lo" return
+    udp dport 53 return
+    tcp dport 53 return
+    %for network bridge in kept_networks
+    iifname "$bridge" return
+    %end
+    drop
+}
 %end
 
 %if forged
@@ -310,6 +336,9 @@ PARTS = {
         %end
         %end
         %end
+        %if is_metadata_closed
+        $family daddr $services jump cloud
+        %end
         %if applications
         # Before Docker translates the port, or its proxy takes the connection, as it does for IPv6.
         %for protocol number in private
@@ -351,6 +380,7 @@ def render(policy: Policy, missing: Collection[str] = ()) -> dict[str, str]:
         **policy._asdict(),
         **bridges._asdict(),
         **policy.ports._asdict(),
+        **policy.metadata._asdict(),
         **policy.consul_user._asdict(),
         **policy.kernel._asdict(),
         **PARTS,
@@ -380,6 +410,8 @@ def render(policy: Policy, missing: Collection[str] = ()) -> dict[str, str]:
             "services": SERVICES6 if is_ipv6 else SERVICES,
             "local_networks": tuple(each for each in policy.local_networks or () if (":" in each) == is_ipv6),
             "private": tuple(each[1:] for each in policy.ports.private if each[0] == family),
+            "former": tuple(each[1:] for each in policy.ports.former if each[0] == family),
+            "callers": tuple(each for each in (*PRIVATE_NETWORKS, *policy.ports.members) if (":" in each) == is_ipv6),
             "entrances": tuple(each for each in policy.ports.entrances if (":" in each[1]) == is_ipv6),
             "tracks_connections": has["connections"] and not is_ipv6,
         }

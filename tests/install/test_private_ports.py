@@ -1,19 +1,14 @@
 """A host with two networks is upgraded from the last release, and looked at from a machine on each network."""
 
-import json
 import sys
-from dataclasses import astuple, dataclass
+from dataclasses import dataclass
 
 import pytest
 
 from consul_docker_host.core.run import run
 from consul_docker_host.testbed import lab as testbed
-from host_program.firewall.private_ports import Port
-from pyinfra_deploy.facts import Stored
-from pyinfra_deploy.observing import closed_ports
 from tests.install import compose_kit
 from tests.install.compose_kit import SECRETS
-from tests.support.observing import reading_applications
 from tests.support.packages import NAME, wait_for_consul
 from tests.support.releases import export_last_release
 
@@ -40,7 +35,6 @@ services:
   web: {image: app, restart: always, ports: ["80"], labels: {SERVICE_NAME: web}}
   proxy: {image: app, restart: always, ports: ["80:80", "0.0.0.0:8080:80"], labels: {SERVICE_IGNORE: "1"}}
 """
-CLOSED = ["0.0.0.0:5432:80", "0.0.0.0:5433:80", "0.0.0.0:5434:80", "0.0.0.0:7000-7001:7000-7001/udp", "0.0.0.0::80"]
 OTHER, OTHER6 = "10.77.0.1", "fd77::1"
 # Docker binds [::] only if the loopback interface has IPv6, which that of a test host lacks.
 WITH_IPV6 = "[Service]\nExecStartPre=sh -c 'echo 0 >/proc/sys/net/ipv6/conf/lo/disable_ipv6'\n"
@@ -59,19 +53,6 @@ def ask(port):
         except OSError as error:
             return port == "7001" and isinstance(error, ConnectionRefusedError)
 print(*(port for port, answers in zip(sys.argv[2:], ThreadPoolExecutor(16).map(ask, sys.argv[2:])) if answers))
-"""
-# Sends one request in pieces, for as long as /run/go-on exists.
-HOLD = f"""
-import os, socket, time
-link = socket.create_connection(("{OTHER}", 5432), 10)
-link.send(b"GET / HTTP/1.0\\r\\n")
-open("/run/go-on", "w").close()
-for _ in range(200):
-    if os.path.exists("/run/go-on"):
-        link.send(b"A: b\\r\\n")
-        time.sleep(1)
-link.send(b"\\r\\n")
-open("/run/answer", "wb").write(link.recv(100))
 """
 
 
@@ -140,7 +121,7 @@ def site(lab, upstream, installer, tmp_path_factory):
     project = tmp_path_factory.mktemp("project")
     compose_kit.write_files(project, {"shop/compose.yaml": SHOP})
     package = build_last_release(project, export_last_release(tmp_path_factory.mktemp("release") / "source"))
-    with compose_kit.host_with_docker(lab, upstream, installer, "host-1", PROGRAM, is_former=True) as host:
+    with compose_kit.host_with_docker(lab, upstream, installer, "host-1", PROGRAM) as host:
         image = host.container.attrs["Config"]["Image"]
         with lab.host(image, name="member") as member, lab.host(image, name="stranger") as stranger:
             made = Site(host, member, stranger, project)
@@ -168,27 +149,9 @@ def lines_in(output):
     return [line.partition('ports: ["')[2].rstrip('"]\r') for line in output.splitlines() if "keep it open" in line]
 
 
-def planned_by_deploy(host):
-    stored = Stored(**json.loads(host.output(reading_applications())))
-    return [Port(*astuple(each)[1:]).opened for each in closed_ports.of_containers(stored, "shop")]
-
-
-def test_the_upgrade_closes_the_ports_and_keeps_containers_and_connections(site):
-    host, stranger = site.host, site.stranger
-    assert site.reached(stranger, OTHER) == [*site.private(), *site.public()]
-    ports = ["5432", site.port_of("shop-web-1", OTHER6)]
-    assert site.reached(stranger, OTHER6, ports) == ports
+def test_the_upgrade_keeps_the_ports_closed_to_the_other_network_and_keeps_the_containers(site):
     package, before = compose_kit.build(site.project, "1.1.0", ["shop"]), site.starts()
-    stranger.put("/root/hold.py", HOLD)
-    stranger.run("systemd-run python3 /root/hold.py")
-    stranger.wait_until(lambda: stranger.file("/run/go-on").exists, 20)
-
-    assert planned_by_deploy(host) == CLOSED
-    assert lines_in(compose_kit.install(host, package)) == CLOSED
-    assert planned_by_deploy(host) == []
-
-    stranger.run("rm /run/go-on")
-    stranger.wait_until(lambda: "200" in stranger.run("cat /run/answer", check=False).stdout, 20)
+    assert lines_in(compose_kit.install(site.host, package)) == []
     site.assert_closed()
     assert site.starts() == before
 

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from host_program.firewall import members, metadata, port_facts
 from host_program.health.checks.reasons import with_complaint
 from host_program.health.facts import Facts
 from host_program.health.finding import Finding, broken, needs_root, ok, starting, warn
 from host_program.health.probes.network import Guard
 from host_program.settings import FILE, SET, Host
 from host_program.system import systemd
+from host_program.system.output import shorten
 
 RESTART = "systemctl restart consul-docker-host-guard"
 # What a part of the table that is missing leaves open, and to whom.
@@ -22,7 +24,7 @@ OPEN = {
     "connections": "a container that keeps 20 connections to dnsmasq open ends the answers by TCP for all others",
     "gateways": "a container can take the host's place for others on its bridge, and gets their DNS queries and tokens",
     "questions": "a container that floods dnsmasq with queries keeps all others from resolving names",
-    "applications": "the host's other networks reach the private ports of applications",
+    "applications": "other networks and public addresses reach the private ports of applications",
 }
 
 # Why all containers reach agents on other hosts.
@@ -33,6 +35,30 @@ REASONS = {
 
 
 def check(facts: Facts) -> Iterator[Finding]:
+    """Check the rules, and name what an upgrade has left open."""
+    if facts.guard and facts.host.built_in.guard:
+        yield from _of_former_defaults(facts.host, facts.guard)
+    yield from _of_rules(facts)
+
+
+def _of_former_defaults(host: Host, guard: Guard) -> Iterator[Finding]:
+    """Warn only where the item "exposure" did, because an upgrade must not make a healthy host fail its monitoring."""
+    if guard.ports.former:
+        ports = (
+            f"{name}: {port.name}" for name in port_facts.recorded(host) for port in port_facts.former_ports(host, name)
+        )
+        text = f"public addresses may still reach private ports, as before the upgrade ({shorten(', '.join(ports))})"
+        remedy = f"put 0.0.0.0: before each port that has such callers, and then run: {SET} FORMER_PORTS=closed"
+        is_public = not all(members.PRIVATE.match(address) for _, address in guard.ports.entrances)
+        yield warn(text, remedy) if is_public else ok(f"{text}; {remedy}")
+    if networks := ", ".join(name for name, _ in guard.metadata.kept_networks):
+        yield ok(
+            f"containers on {shorten(networks)} may still read the join token with the instance's role, as before the"
+            f" upgrade; unless they need the cloud's metadata service, run: {SET} {metadata.KEY}=closed"
+        )
+
+
+def _of_rules(facts: Facts) -> Iterator[Finding]:
     """Check the rules; without them the kernel accepts packets for the address on any interface."""
     address = facts.host.built_in.address
     guard = facts.guard

@@ -10,6 +10,7 @@ from host_program import state
 from host_program.consul import advertise
 from host_program.consul.private_network import INNER
 from host_program.firewall import nft, plan
+from host_program.firewall.metadata import Metadata
 from host_program.firewall.port_facts import PortFacts
 from host_program.health.finding import Finding, warn
 from host_program.health.probes import unapplied
@@ -54,6 +55,7 @@ class Guard(NamedTuple):
     stopped: tuple[str, ...] = ()
     is_refusing: bool = False
     ports: PortFacts = PortFacts()
+    metadata: Metadata = Metadata()
 
 
 def probe_network(host: Host) -> Network:
@@ -95,6 +97,7 @@ def probe_guard(host: Host) -> Guard:
         stopped=made.comparison.stopped,
         is_refusing=made.policy.is_refusing,
         ports=made.policy.ports,
+        metadata=made.policy.metadata,
     )
 
 

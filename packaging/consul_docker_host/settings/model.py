@@ -301,6 +301,7 @@ class Environment(Table):
 
 
 @with_host_fields
+@with_host_fields
 class Guard(Table):
     """The firewall rules that protect the address."""
 

@@ -261,6 +261,15 @@ note_open_gossip() {
     mkdir -p "$choices" && echo unknown >"$choices/OPEN_GOSSIP"
 }
 
+# note_open_metadata: up to release 0.9.0 all containers reached the cloud's metadata service. Those
+# that this host has keep that: see firewall/metadata.py.
+note_open_metadata() {
+    is_running_system && [ -e /usr/bin/consul-docker-host ] || return 0
+    ! grep -qs ^CLOUD_METADATA= /usr/lib/consul-docker-host/defaults || return 0
+    choices=/var/lib/consul-docker-host/former-choices
+    mkdir -p $choices && : >$choices/CLOUD_METADATA
+}
+
 # note_dnsmasq: a dnsmasq without interface= or listen-address= answers at all addresses, and
 # continues to do so if somebody has configured it and it served this host before. One that nobody
 # has configured may have been installed for us a moment ago, as Ansible does. Its marker only keeps

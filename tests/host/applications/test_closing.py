@@ -8,12 +8,12 @@ import pytest
 from host_program.applications import closing, unit
 from host_program.applications.compose import StartError
 from host_program.firewall import monitor, port_facts
+from host_program.firewall.private_ports import Port
 from host_program.system import changes
 from tests.host.applications.kit import COPY, remove, ship
 
 RECORD = "var/lib/consul-docker-host/shop.ports"
 DB, CACHE = ({"target": 80, "published": port, "protocol": "tcp"} for port in ("5432", "6379"))
-CLOSE = 'close port {0} of web to other networks; to keep it open: ports: ["0.0.0.0:{0}:80"]'
 
 
 @pytest.fixture(autouse=True)
@@ -27,6 +27,10 @@ def guard(host, docker, monkeypatch):
 
     host.write("var/lib/consul-docker-host/guard.nft", "")
     monkeypatch.setattr(monitor, "reconcile", load)
+
+
+def planned(number):
+    return f"shop: close {Port('web', 'tcp', str(number), '80').describe()}"
 
 
 def steps(docker):
@@ -45,6 +49,21 @@ def test_a_port_is_closed_from_before_its_container_starts_until_that_is_gone(ho
     remove(host, docker, application)
     assert steps(docker) == ["down", "guard"]
     assert not (host.root / RECORD).exists()
+
+
+def test_only_a_port_that_the_last_release_has_recorded_stays_open_to_public_addresses(host, docker, release):
+    def former(*ports):
+        return [each.published for each in port_facts.former_ports(release(ports=list(ports)).host, "shop")]
+
+    assert former(DB) == []
+    # As release 0.9.0 leaves it.
+    (host.root / RECORD).with_suffix(".restricted").unlink()
+    assert former(DB, CACHE) == ["5432"]
+    assert former(DB | {"target": 81}, DB | {"published": "5433", "target": 82}) == ["5432"]
+    assert former(DB | {"host_ip": "0.0.0.0"}, CACHE) == []  # noqa: S104
+    assert former(DB, CACHE) == []
+    remove(host, docker, release(ports=[DB]))
+    assert not (host.root / RECORD).with_suffix(".restricted").exists()
 
 
 def test_no_container_starts_if_the_guard_refuses_its_rules(docker, release):
@@ -67,7 +86,7 @@ def test_an_upgrade_names_and_closes_the_ports_of_running_containers(host, docke
         host.write(RECORD, '[["web", "tcp", "9000", "80"]]')
         os.utime(host.root / RECORD, (1, 1))
     docker.events.clear()
-    assert texts(application, is_dry=True) == [f"shop: {CLOSE.format(port)}" for port in (5432, 6379)]
+    assert texts(application, is_dry=True) == [planned(5432), planned(6379)]
     assert docker.events == []
 
     assert changes.execute(closing.changes(application.host, is_dry=False))
@@ -81,7 +100,7 @@ def test_an_upgrade_never_closes_a_port_that_its_release_keeps_open(host, docker
     web = {"image": "web:1", "ports": [DB | {"host_ip": "0.0.0.0"}, CACHE]}  # noqa: S104
     application = ship(host, {"compose.yaml": json.dumps({"services": {"web": web}})})
     before = sorted((host.root / COPY).rglob("*"))
-    assert texts(application, is_dry=True) == [f"shop: {CLOSE.format(6379)}"]
+    assert texts(application, is_dry=True) == [planned(6379)]
     assert sorted((host.root / COPY).rglob("*")) == before
     assert texts(application, is_dry=False) == []
 

@@ -44,8 +44,14 @@ CASES = {
         {
             SETTINGS: "HOST_INTERFACE=uplink\n",
             f"{STATE}/shop.ports": '[["db", "udp", "7000-7009", "7000-7009"], ["web", "tcp", "", "80"]]',
+            f"{STATE}/shop.restricted": '[["db", "udp", "7005-7009", "7005-7009"]]',
+            f"{STATE}/members.json": '{"203.0.113.7": 0, "2001:db8::7": 0}',
             f"{STATE}/ports.seen": '["", [["ip", "tcp", "32768"]], [["br-0123456789ab", "tcp", "80"]]]',
-        }
+        },
+        commands=("route add default via 10.99.0.2",),
+    ),
+    "join-token-command": Case(
+        {SETTINGS: "JOIN_TOKEN_COMMAND=true\n", f"{STATE}/former-choices/CLOUD_METADATA": '{"bridge": "docker0"}'}
     ),
     "container-host": Case({"run/systemd/container": "lxc\n"}),
 }

@@ -1,6 +1,7 @@
 """The watch, in a network namespace: it repairs what is removed, and sleeps through what changes nothing."""
 
 import contextlib
+import json
 import os
 import shutil
 import signal
@@ -170,3 +171,20 @@ def test_after_an_upgrade_the_new_modules_decide(host: FakeHost, network: Networ
         wait_until(lambda: reports(host) == 2)
         assert log.read_text() == ""
     assert "count over 15" in host.read("run/consul-docker-host/guard.nft")
+
+
+def test_a_new_member_is_admitted_without_any_other_event(host: FakeHost, network: Network) -> None:
+    def list_members(*addresses: str) -> None:
+        host.write("www/v1/agent/members", json.dumps([{"Addr": each, "Status": 1} for each in addresses]))
+
+    host.write("var/lib/consul-docker-host/shop.ports", '[["db", "tcp", "5432", "80"]]')
+    list_members("203.0.113.1")
+    agent = ["python3", "-m", "http.server", "--directory", str(host.root / "www"), "8500"]
+    with subprocess.Popen(["nsenter", f"--net=/run/netns/{network.host}", *agent], stderr=subprocess.DEVNULL) as server:
+        try:
+            with watching(host, network):
+                wait_until(lambda: "saddr 203.0.113.1 " in host.read("run/consul-docker-host/guard.nft"))
+                list_members("203.0.113.1", "203.0.113.2")
+                wait_until(lambda: "saddr 203.0.113.2 " in host.read("run/consul-docker-host/guard.nft"))
+        finally:
+            server.kill()

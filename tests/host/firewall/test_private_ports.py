@@ -15,6 +15,7 @@ from tests.host.firewall.common import BRIDGE, GUARD, attach
 from tests.host.wires import Network, ip, make_network
 
 RECORD = "var/lib/consul-docker-host/shop.ports"
+RESTRICTED = "var/lib/consul-docker-host/shop.restricted"
 ANSWERS = "var/lib/consul-docker-host/ports.seen"
 CLUSTER, OTHER = "10.99.0.1", "10.98.0.1"
 
@@ -53,7 +54,9 @@ def test_a_service_in_the_network_of_the_host_publishes_nothing():
     ],
 )
 def test_a_port_is_named_with_the_line_that_keeps_it_open(port, named, line):
-    assert port.describe() == f'{named} of db to other networks; to keep it open: ports: ["{line}"]'
+    assert port.describe().startswith(f"{named} of db ")
+    assert "load balancer" in port.describe()
+    assert port.describe().endswith(f'ports: ["{line}"]')
 
 
 def container(project, service, network, *ports):
@@ -79,6 +82,8 @@ def test_docker_names_the_random_ports_and_its_last_answer_stays(host, monkeypat
     port_facts.refresh(loaded)
     wanted = port_facts.Seen(CLUSTER, [["ip6", "tcp", "32768"]], [["br-bbbbbbbbbbbb", "tcp", "80"]])
     assert port_facts.last_seen(loaded) == wanted
+    host.write(RESTRICTED, host.read(RECORD))
+    assert port_facts.ask(loaded).chosen == [["ip6", "tcp", "32768", "restricted"]]
 
     running = None
     monkeypatch.setattr(api, "ask", lambda *_, **__: api.Answer(0, None))

@@ -79,8 +79,8 @@ def test_a_public_network_is_opened_only_to_the_members(services, healthy):
     assert services(table("DROP"), state="ok", members=(), Address="198.51.101.7") == []
 
 
-@pytest.mark.parametrize(("cluster", "warnings"), [("10.0.0.5", 0), ("198.51.101.7", 1)])
-def test_a_private_port_is_exposed_only_if_the_cluster_has_the_public_address(services, healthy, cluster, warnings):
+@pytest.mark.parametrize("cluster", ["10.0.0.5", "198.51.101.7"])
+def test_a_private_port_is_not_exposed_at_a_public_address(services, healthy, cluster):
     def exposed():
         facts, _ = examine(load_host(str(healthy.host.root)))
         guard = facts.guard._replace(ports=ports, is_current=True)
@@ -93,7 +93,7 @@ def test_a_private_port_is_exposed_only_if_the_cluster_has_the_public_address(se
     ports = PortFacts(private=(("ip", "udp", "32768"), ("ip6", "tcp", "32768")))
     assert len(exposed()) == 1
     ports = PortFacts(private=(("ip", "tcp", "32760-32769"),), entrances=(("eth0", cluster),))
-    assert len(exposed()) == warnings
+    assert exposed() == []
 
 
 def test_an_unknown_condition_is_not_reported_as_a_fact(services):

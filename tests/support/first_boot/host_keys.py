@@ -66,6 +66,9 @@ SERVER = {
     "UPSTREAMS": Effect("192.0.2.7#5353", "pgrep -a dnsmasq | grep -qF 192.0.2.7#5353"),
     "DNS_LISTEN": Effect("192.0.2.7", f"{DIG} named.node.consul @192.0.2.7 | grep -qx 192.0.2.7"),
     "BRIDGES": Effect("uplinked0", "nft list ruleset | grep -q uplinked0"),
+    "CLOUD_METADATA": Effect("closed", "nft list chain ip consul_docker_host cloud"),
+    # Only an upgraded host has such ports, which tests/install/test_public_cluster.py closes.
+    "FORMER_PORTS": Effect("closed", f"grep -qx \"FORMER_PORTS='closed'\" /var/lib/{NAME}/settings.env"),
     "APPLICATIONS": Effect("shop", "curl -fsS http://127.0.0.1/"),
     "REGISTRATOR_OPTIONS": Effect("-tags site", registrar_has('.Tags | index("site")')),
     "TAG_LABELS": Effect("proxy.", registrar_has('.Tags | index("proxy.port=80")')),

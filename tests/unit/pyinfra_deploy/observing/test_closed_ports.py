@@ -21,10 +21,13 @@ services:
   tool: {image: db:1, profiles: [tools], ports: ["9000:80"]}
 """
 PORTS = [["sql", "tcp", "", "9187"], ["sql", "tcp", "5433", "5432"], ["sql", "udp", "700-701", "700-701"]]
+CLOSED = (
+    "to other networks and public addresses; to keep it open, as a load balancer that keeps clients' addresses needs"
+)
 LINES = [
-    'db closes the random port for 9187 of sql to other networks; to keep it open: ports: ["0.0.0.0::9187"]',
-    'db closes port 5433 of sql to other networks; to keep it open: ports: ["0.0.0.0:5433:5432"]',
-    'db closes port 700-701/udp of sql to other networks; to keep it open: ports: ["0.0.0.0:700-701:700-701/udp"]',
+    f'db closes the random port for 9187 of sql {CLOSED}: ports: ["0.0.0.0::9187"]',
+    f'db closes port 5433 of sql {CLOSED}: ports: ["0.0.0.0:5433:5432"]',
+    f'db closes port 700-701/udp of sql {CLOSED}: ports: ["0.0.0.0:700-701:700-701/udp"]',
 ]
 OPEN = {"open_ports": {"db": {"sql": {"ports": [{"host_ip": "", "published": "5433", "target": "5432"}]}}}}
 
