@@ -16,6 +16,7 @@ from consul_docker_host.core.invocation import command
 from consul_docker_host.core.report import fitted, say, warn
 from consul_docker_host.core.workspace import Workspace, file_digest, only_one, write_text
 from consul_docker_host.package.advice import list_advice
+from consul_docker_host.package.guard_advice import print_guard_advice
 from consul_docker_host.package.plans import make_plan
 from consul_docker_host.package.standalone import UnsupportedError
 from consul_docker_host.package.standalone_settings import with_host_keys
@@ -29,6 +30,7 @@ from consul_docker_host.settings.host_keys import (
 from consul_docker_host.settings.model import Settings
 from consul_docker_host.snippets import cloudinit, clouds, standalone
 from consul_docker_host.snippets.user_data import SETTINGS_FILE, clashes, has_settings_file, joined, read_own_config
+lazy from host_program.settings import parser
 
 FAMILIES = {name.removesuffix(".yaml"): family for family, name in standalone.NAMES.items()}
 SNIPPETS = ("repository", "package", "inline", *FAMILIES)
@@ -97,11 +99,19 @@ def write_user_data(work: Workspace, settings: Settings, order: Order) -> dict[s
         for line in list_advice(with_host_keys(settings, order.host), has_standalone=True):
             if line not in printed:
                 say(fitted(line))
+    else:
+        print_guard_advice(settings, work, {**_written_keys(order.own), **order.host})
     size = path.stat().st_size
     say(f"{work.shown(path)}: from {order.snippet}.yaml; {size / 1024:.1f} KiB, {clouds.verdict(text)}")
     if names := clouds.only_packed(text):
         say(f"for {', '.join(names)}, compress it first: gzip -k {work.shown(path)}")
     return {"path": str(path), "size": size, "sha256": file_digest(path), "by": "PyYAML"}
+
+
+def _written_keys(own: Mapping[str, Any]) -> dict[str, str]:
+    """Return the host's keys that the user's cloud-config writes."""
+    texts = (str(file.get("content")) for file in own.get("write_files") or () if file.get("path") == SETTINGS_FILE)
+    return {line.key: line.value for text in texts for line in map(parser.parse_line, text.splitlines())}
 
 
 def _standalone(work: Workspace, settings: Settings, order: Order) -> str:

@@ -30,6 +30,7 @@ lazy from consul_docker_host.image.request import (
 lazy from consul_docker_host.image.sudo import for_project_owner
 lazy from consul_docker_host.image.trial import plan_trial
 lazy from consul_docker_host.package.applications import render_applications
+lazy from consul_docker_host.package.guard_advice import print_guard_advice
 lazy from consul_docker_host.package.plan import Plan
 lazy from consul_docker_host.package.plans import further_dependencies, make_plan
 lazy from consul_docker_host.settings.model import Image, Settings
@@ -179,6 +180,7 @@ def _make(work: Workspace, out: str, order: _Order, settings: Given, chosen: Set
         own = replace(work, out=work.build / "for-images")
         build_into(own, "deb", settings=settings, chosen=chosen)
         say_difference(work, settings)
+        print_guard_advice(chosen, work, {})
         further = further_dependencies(chosen.package)
         filled = with_packages(own, asked, pack, chosen.package.name, further)
         refuse_other_consul(filled)
