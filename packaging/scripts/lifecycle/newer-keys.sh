@@ -6,8 +6,10 @@
 # what they could close.
 hide_newer_keys() {
     set -- "$root/usr/lib/consul-docker-host/defaults" "$root/etc/default/consul-docker-host"
+    [ -e "$1" ] || return 0
     for key in CLOUD_METADATA FORMER_PORTS; do
-        [ -e "$1" ] && ! grep -q "^$key=" "$1" && grep -qs "^$key=" "$2" || continue
+        ! grep -q "^$key=" "$1" || continue
+        grep -qs "^$key=" "$2" || continue
         sed -i --follow-symlinks "s/^$key=/#&/" "$2" || :
         echo "consul-docker-host: this version has no $key, so that line is now a comment"
     done
