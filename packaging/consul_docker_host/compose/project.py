@@ -27,6 +27,7 @@ class Project:
 
     The patterns ``exclude`` name what the directory may have besides.
     `load` fills the other fields. It is not ``is_complete`` if a part is unreadable, or known only on a host.
+    ``included_files`` name what `include` and `extends` read, apart from the ``included_env_files``.
     """
 
     shown: str
@@ -37,6 +38,7 @@ class Project:
     errors: list[BuildError] = field(default_factory=list)
     is_complete: bool = True
     included_env_files: list[Value] = field(default_factory=list)
+    included_files: list[Value] = field(default_factory=list)
 
     @property
     def services(self) -> dict[str, Value]:
@@ -104,6 +106,7 @@ class Project:
         return without_resets(top)
 
     def _file_of(self, value: Value) -> str:
+        self.included_files.append(value)
         path = self.path_of(value)
         self.is_complete &= path in self.files
         return path if path in self.files else ""
@@ -116,6 +119,8 @@ class Project:
         if not names:
             return Value()
         home = self.path_of(entry.get("project_directory"), is_needed=False) or posixpath.dirname(names[0])
+        if not entry.get("env_file").listed():
+            self.included_files.append(Value(place=entry.place, home=home, text=ENV))
         known = len(self.strings)
         included = self._combined(names, home, above)
         for each in entry.get("env_file").listed():

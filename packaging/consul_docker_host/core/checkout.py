@@ -9,7 +9,7 @@ import functools
 import hashlib
 import os
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
@@ -56,11 +56,15 @@ def list_special_entries(root: Path) -> tuple[Entry, ...]:
     return tuple(Entry(path, SUBMODULE) for path in SUBMODULE_PATH.findall(text))
 
 
+def _git_for(root: Path) -> list[str]:
+    # In a pipeline's container, the checkout often belongs to another user. Its configuration must start no program.
+    return ["git", "-c", f"safe.directory={root}", "-c", "core.fsmonitor=false"]
+
+
 @functools.lru_cache
 def _read_index(root: Path, _stamp: object) -> tuple[Entry, ...] | None:
     """Ask git once for each ``_stamp``, because a build lists its directories several times."""
-    # In a pipeline's container, the checkout often belongs to another user. Its configuration must start no program.
-    git = ["git", "-c", f"safe.directory={root}", "-c", "core.fsmonitor=false"]
+    git = _git_for(root)
     listed = run([*git, "ls-files", "-z", "-t", "--stage"], cwd=root, check=False)
     if listed.returncode:
         return None
@@ -142,6 +146,35 @@ def _walk_unignored(root: Path) -> Iterator[str]:
         folders[:] = [name for name in folders if is_wanted(folder / name, is_directory=True)]
         paths = (folder / name for name in files if is_wanted(folder / name, is_directory=False))
         yield from (str(path.relative_to(root)) for path in paths if path.is_file())
+
+
+def find_ignored(project: Path, paths: Collection[Path]) -> set[Path]:
+    """Return the paths that git ignores and does not track. No directory above them or the project is a symlink."""
+    roots = {parent: find_root(parent) for parent in {path.parent for path in paths}}
+    ignored: set[Path] = set()
+    for root in set(roots.values()):
+        own = [path for path in paths if roots[path.parent] == root]
+        # A repository that ignores the whole project, such as one of a home directory, says nothing about its files.
+        if root and not (root in project.parents and _ignored_in_checkout(root, [project / ".gitignore"])):
+            ignored |= _ignored_in_checkout(root, own)
+        else:
+            ignored |= _ignored_by_rules(project, own)
+    return ignored
+
+
+def _ignored_in_checkout(root: Path, paths: Collection[Path]) -> set[Path]:
+    if _is_clone(root):
+        names = "".join(f"./{path.relative_to(root)}\0" for path in paths)
+        # The user's own list of ignored files may be there.
+        env = {name: value for name, value in os.environ.items() if name == "XDG_CONFIG_HOME"}
+        answer = run([*_git_for(root), "check-ignore", "-z", "--stdin"], cwd=root, env=env, stdin=names, check=False)
+        if answer.returncode in {0, 1}:
+            return {root / name for name in answer.stdout.split("\0") if name}
+    return _ignored_by_rules(root, paths)
+
+
+def _ignored_by_rules(top: Path, paths: Collection[Path]) -> set[Path]:
+    return {path for path in paths if is_ignored(top, os.path.relpath(path, top))}
 
 
 def is_ignored(project: Path, name: str) -> bool:

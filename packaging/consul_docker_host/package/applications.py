@@ -14,6 +14,7 @@ from consul_docker_host.compose.validator import without_new_keys
 from consul_docker_host.compose.variables import VARIABLE, as_far_as_known, substitute
 from consul_docker_host.core.errors import BuildError, Mistakes
 from consul_docker_host.core.workspace import Workspace
+from consul_docker_host.package.application_ignored import describe_ignored, list_ignored, refuse_ignored
 from consul_docker_host.package.application_names import check_names, name_warnings
 from consul_docker_host.package.application_secrets import (
     packaged_databases,
@@ -90,6 +91,7 @@ def _render(settings: Settings, work: Workspace, suspects: Suspects) -> list[Ren
             errors += [error for file in own.values() for error in check_line_ends(file)]
             errors += secrets_in(application, project, own, suspects)
             errors += _exposed(application, project, settings, work, suspects)
+            errors += refuse_ignored(project, _ignored(application, settings, work), _values(application))
             if not settings.docker.applications or {name, "all"} & set(settings.docker.applications):
                 errors += [error for binding in bindings for error in conflicts(binding, selected, SHARED_PORT)]
                 selected += bindings
@@ -138,6 +140,8 @@ def notes_of(settings: Settings, work: Workspace, sources: Sequence[Source] = ()
             warnings += name_warnings(name, project, directory, settings.test.variables, sources, own=other)
             if data := _data(application, project):
                 lines.append(f"application {name} keeps data in {', '.join(data)}")
+            if ignored := _ignored(application, settings, work):
+                lines.append(f"application {name} has files that git ignores: {describe_ignored(ignored)}")
     return Notes(warnings=tuple(warnings), lines=tuple(lines))
 
 
@@ -281,6 +285,10 @@ def _list(application: Application, settings: Settings, work: Workspace) -> list
     directory = work.project / application.directory
     images = [work.project / each for each in settings.application_images]
     return list_overlay(directory, images, application.exclude, application=work.shown(directory))
+
+
+def _ignored(application: Application, settings: Settings, work: Workspace) -> list[str]:
+    return list_ignored(application, work.project, _list(application, settings, work))
 
 
 def _listed(files: Iterable[tuple[str, Rendered]]) -> str:

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path, PurePosixPath
 
-from consul_docker_host.core.checkout import ask_git, deciding_rule, is_ignored
+from consul_docker_host.core.checkout import ask_git, deciding_rule, find_ignored
 from consul_docker_host.core.errors import BuildError
 from consul_docker_host.core.workspace import Workspace
 from consul_docker_host.package.description import TEMPLATE_SUFFIX
@@ -126,22 +126,12 @@ def find_private_files(project: Path, directory: Path, found: Iterable[Found]) -
     signs = [is_private(each.stat().st_mode) for each in (settings if settings.exists() else project, directory)]
     if not any(signs):
         return {file.name for file in private}
-    tracked = _list_with_git(directory, "--cached", "--recurse-submodules")
+    tracked = set(ask_git(directory, "ls-files", "-z", "--cached", "--recurse-submodules").split("\0"))
     untracked = [file for file in private if file.source not in tracked]
     if not all(signs):
         return {file.name for file in untracked}
-    # A repository that ignores the whole project, such as one of a home directory, says nothing about its files.
-    is_outside = bool(ask_git(project, "check-ignore", "."))
-    ignored = set() if is_outside else _list_with_git(directory, "--others", "--ignored", "--exclude-standard")
-    return {
-        file.name
-        for file in untracked
-        if file.source in ignored or is_ignored(project, os.path.relpath(directory / file.source, project))
-    }
-
-
-def _list_with_git(directory: Path, *options: str) -> set[str]:
-    return set(ask_git(directory, "ls-files", "-z", *options).split("\0"))
+    ignored = find_ignored(project.resolve(), [directory.resolve() / file.source for file in untracked])
+    return {file.name for file in untracked if directory.resolve() / file.source in ignored}
 
 
 def refuse_secret_files(

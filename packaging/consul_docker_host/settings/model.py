@@ -393,6 +393,7 @@ class Application(Table):
     directory: v.Text
     images: tuple[v.Text, ...] = ()
     exclude: tuple[Annotated[v.Text, AfterValidator(v.exclude_pattern)], ...] = ()
+    generated: tuple[v.Text, ...] = ()
     data_per_host: StrictBool = False
     variables: Mapping[VariableName, Annotated[v.Text, BeforeValidator(v.variable_value)]] = {}
     secret_owners: Mapping[Annotated[str, AfterValidator(owned_path)], Annotated[int, BeforeValidator(user_id)]] = {}
