@@ -259,5 +259,7 @@ def up(application: Application, config: Config, services: dict[str, Service]) -
 
 def _additions(application: Application, given: Config, service: Service) -> Iterator[tuple[str, object]]:
     yield "labels", {DIGEST: service.digest}
+    # See additions.py.
+    yield from json.loads(service.digest.partition(" ")[2] or "{}").items()
     if not given.get("dns") and given.get("network_mode", "bridge") in {"bridge", "default"}:
         yield "dns", [application.host.built_in.address]

@@ -7,7 +7,7 @@ import json
 import os
 from typing import NamedTuple
 
-from host_program.applications import compose, secrets, serving
+from host_program.applications import additions, compose, secrets, serving
 from host_program.applications.compose import Config
 from host_program.applications.project import Application, Service
 from host_program.applications.secrets import Secret
@@ -56,10 +56,13 @@ def choose(
             is_same = all(secrets.is_in(each, secret, preview) for each in own for secret in version.secrets[name])
         # A stopped container cannot start once its network has been removed.
         is_cut_off = bool(own and missing.intersection(config["services"][name].get("networks") or ()))
-        if is_cut_off or not is_same:
+        is_unfit = is_cut_off or as_copied[name] != service
+        if is_unfit or not is_same:
             # Everybody with access to Docker reads a label, so it must not be a digest of a secret.
-            label = os.urandom(32).hex() if is_cut_off or version.secrets[name] else service.digest
-        choice.services[name] = service._replace(digest=label)
+            label = os.urandom(32).hex() if is_unfit or version.secrets[name] else service.digest
+        own_labels = [serving.label(each, compose.DIGEST) for each in own]
+        extended = additions.extend_label(application, label, config["services"][name], own_labels)
+        choice.services[name] = service._replace(digest=extended)
         choice.known[name] = [service.digest, inputs, label]
         # Compose may stop a container for a change that leaves its label, such as a smaller scale.
         if own and description != service.digest:

@@ -71,8 +71,8 @@ def write_files(top, files):
         (top / name).unlink(missing_ok=True) if text is None else (top / name).write_text(text)
 
 
-def build(project, version, names, settings=""):
-    """Build the deb. A name may be followed by a line with further keys."""
+def build(project, version, names, settings="", source=ROOT):
+    """Build the deb with the builder in ``source``. A name may be followed by a line with further keys."""
     tables = ""
     for name, _, keys in (each.partition("\n") for each in names):
         tables += f'[[applications]]\nname = "{name}"\ndirectory = "{name}"\n{keys}\n'
@@ -80,7 +80,7 @@ def build(project, version, names, settings=""):
     databases = json.dumps([str(each.parent.relative_to(project)) for each in project.glob("*/data/PG_VERSION")])
     (project / "cdh.toml").write_text(f'[package]\nversion = "{version}"\nharmless = {databases}\n{settings}{tables}')
     cdh = [sys.executable, "-c", "from consul_docker_host.commands.cdh import main; main()"]
-    run([*cdh, "build.deb", "--backend=nfpm"], cwd=project, env={"PYTHONPATH": f"{ROOT}/packaging:{ROOT}"})
+    run([*cdh, "build.deb", "--backend=nfpm"], cwd=project, env={"PYTHONPATH": f"{source}/packaging:{source}"})
     return project / f"dist/{NAME}_{version}_all.deb"
 
 

@@ -27,6 +27,7 @@ class FakeDocker:
         self.unknown = []
         self.log = ""
         self.jobs = ""
+        self.log_driver = "json-file"
         self.crashing = set()
         self.declared = {}
         self.during_drain = lambda: None
@@ -96,6 +97,14 @@ class FakeDocker:
 
     def _docker_ps(self, *_):
         return "\n".join(each["Config"]["Image"] for each in self.containers.values())
+
+    def _docker_info(self, *_):
+        return f"{self.log_driver}\n"
+
+    def _docker_start(self, names, *_):
+        self.events.append(f"start {' '.join(names)}")
+        for name in names:
+            self.containers[name]["State"]["Status"] = "running"
 
     def _docker_stop(self, names, *_):
         self.events.append(f"stop {' '.join(names)}")
