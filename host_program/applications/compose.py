@@ -55,7 +55,7 @@ def call(application: Application, *words: str, directory: str = "", seconds: fl
     """Run Compose with the project's files in ``directory``; without one, it knows only the containers."""
     argv = ["docker", "compose", "--ansi=never", f"--project-name={application.name}"]
     if directory:
-        files = compose_files.choose(os.listdir(application.host.path(application.shipped)))
+        files = compose_files.choose(read_list(application.host.path(f"{application.shipped}.files")))
         argv += [f"--project-directory={directory}", *(f"--file={directory}/{name}" for name in files)]
     return run(*argv, *words, seconds=seconds, directory="/")
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 from collections.abc import Sequence
 from shlex import quote
@@ -28,7 +29,8 @@ class CopyPlan:
     def __init__(self, application: Application, writable: Sequence[str]) -> None:
         self._application, self._writable = application, writable
         self.directory, shipped = (application.host.path(path) for path in (application.directory, application.shipped))
-        self.former = read_list(application.host.path(application.copied))
+        self.miscopied = find_miscopied(application)
+        self.former = read_list(application.host.path(application.copied)) | self.miscopied
         self.wanted = read_list(f"{shipped}.files")
         self.listed: dict[str, str] = {}
         self.removed: set[str] = set()
@@ -140,6 +142,24 @@ class CopyPlan:
             if (name in self.former and self._is_writable(file)) or not self.is_unchanged(name):
                 return False
         return True
+
+
+def find_miscopied(application: Application) -> dict[str, str]:
+    """Return the true entry of each file that the last update has installed with another content than it has listed.
+
+    Release 0.9.0 has done that after a crash of dpkg. The times tell such a file from an edit: an update writes its
+    files, then its list, and then renames them in that order.
+    """
+    top, copied, found = application.host.path(application.directory), application.host.path(application.copied), {}
+    for name, entry in read_list(copied).items():
+        with contextlib.suppress(OSError):
+            file, listed = os.lstat(f"{top}/{name}"), os.stat(copied)
+            is_in_order = file.st_mtime_ns <= listed.st_mtime_ns <= file.st_ctime_ns <= listed.st_ctime_ns
+            if is_in_order and file.st_mtime_ns < file.st_ctime_ns:
+                mode, digest = entry.split()
+                if (actual := digest_of(f"{top}/{name}")) != digest:
+                    found[name] = f"{mode} {actual}"
+    return found
 
 
 def _list_above(top: str, name: str) -> list[str]:

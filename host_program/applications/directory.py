@@ -6,9 +6,9 @@ import os
 import shutil
 
 from host_program import state
-from host_program.applications import variables
+from host_program.applications import integrity, variables
 from host_program.applications.compose import StartError
-from host_program.applications.project import Application
+from host_program.applications.project import Application, read_list
 from host_program.system.output import PROGRAM
 
 
@@ -17,10 +17,12 @@ def preview(application: Application, directory: str = "") -> str:
     host = application.host
     directory = directory or host.path(state.APPLICATION_PREVIEW(application.name))
     shipped = host.path(application.shipped)
+    integrity.verify(application)
     _refuse_own_env(application, host.path(application.directory))
     shutil.rmtree(directory, ignore_errors=True)
     os.makedirs(directory)
-    for name in os.listdir(shipped):
+    # An interrupted installation may have left files of another version.
+    for name in {path.partition("/")[0] for path in read_list(f"{shipped}.files")}:
         os.symlink(f"{shipped}/{name}", f"{directory}/{name}")
     link_secrets(application, directory)
     return directory

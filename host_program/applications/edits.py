@@ -11,12 +11,13 @@ from pathlib import PurePath
 from shlex import quote
 
 from host_program import state
-from host_program.applications import compose_files, memory
+from host_program.applications import compose_files, integrity, memory
 from host_program.applications.copy_plan import FOUND, free_name
 from host_program.applications.mounts import is_below
 from host_program.applications.project import Application, Difference, read_list
 from host_program.applications.serving import Container
 from host_program.applications.stored_data import database_at, digest_of
+from host_program.system.files import matching
 from host_program.system.output import PROGRAM, Failure
 
 # So many files are named in one message.
@@ -107,8 +108,11 @@ class Comparison:
         """Yield the edits, each with the commands that set them aside and restore the package's version."""
         if self._edited:
             yield Edit(_describe(list(map(self._copy_of, self._edited))), self._restore_copies(self._edited))
-        if self._damaged:
-            yield self._of_package()
+        paths = [f"{self._shipped}/{name}" for name in self._damaged]
+        if (beside := list(integrity.find_damaged_beside(self._application))) or (paths and self._is_interrupted()):
+            yield LostFiles(integrity.describe([*beside, *paths]), integrity.REINSTALL)
+        elif paths:
+            yield self._of_package(paths)
         if self._unsure:
             paths = _named(list(map(self._copy_of, self._unsure)))
             text = f"{paths} differs from the package's version, but a container may write it, because :ro is missing"
@@ -162,8 +166,12 @@ class Comparison:
         commands = (f"systemctl stop {self._application.unit}", *moves, f"{PROGRAM} apply")
         return f"to restore the package's version, which restarts the application: {' && '.join(commands)}"
 
-    def _of_package(self) -> Edit:
-        paths = [f"{self._shipped}/{name}" for name in self._damaged]
+    def _is_interrupted(self) -> bool:
+        """Return whether the damage is in a version that has never run, or dpkg or rpm has left a temporary list."""
+        is_new = any(self._copied.get(name) != self._wanted[name] for name in self._damaged)
+        return is_new or bool(matching(self._application.host, f"{self._application.shipped}.files?*"))
+
+    def _of_package(self, paths: Sequence[str]) -> Edit:
         text = _describe(paths, "has")
         commands = list(self._set_aside(self._shipped, self._damaged, "package."))
         for name in self._restorable:
@@ -171,10 +179,10 @@ class Comparison:
             commands.append(f"install -D -m {os.stat(self._copy_of(name)).st_mode & 0o777:o} {source} {target}")
         if self._restorable == self._damaged:
             return Edit(text, f"to restore the package's version: {' && '.join(commands)}")
-        reinstall = "deploy again, or reinstall the package"
         if any(map(os.path.lexists, paths)):
-            return Edit(text, f"set the edit aside with this command, and then {reinstall}: {' && '.join(commands)}")
-        return LostFiles(text, reinstall)
+            then = "and then deploy again, or reinstall the package"
+            return Edit(text, f"set the edit aside with this command, {then}: {' && '.join(commands)}")
+        return LostFiles(text, integrity.REINSTALL)
 
     def _set_aside(self, top: str, names: Sequence[str], prefix: str) -> Iterator[str]:
         """Yield the commands that move files beside the application's directory, where no container sees them."""

@@ -18,13 +18,17 @@ NOT_INPUTS = ("build", "depends_on", "develop", "profiles", "pull_policy", "pull
 
 
 class Version(NamedTuple):
-    """What is to run: the project in ``preview``, the IDs of its images, the package's files, and its secrets."""
+    """What is to run: the project in ``preview``, the IDs of its images, the package's files, and its secrets.
+
+    ``miscopied`` are the files that the containers have got with another content than their labels say.
+    """
 
     preview: str
     config: Config
     images: dict[str, str]
     files: dict[str, str]
     secrets: dict[str, list[Secret]]
+    miscopied: dict[str, str]
 
 
 class Choice(NamedTuple):
@@ -43,6 +47,7 @@ def choose(
     images = {name: version.images[service["image"]] for name, service in config["services"].items()}
     described = compose.describe(application, preview, config, images, version.files)
     bare = compose.describe(application, preview, _only_inputs(config), images, version.files)
+    as_copied = compose.describe(application, preview, config, images, version.files | version.miscopied)
     networks = (config.get("networks") or {}).items()
     missing = {key for key, each in networks if not engine.look_up(application.host, f"/networks/{each['name']}")}
     choice = Choice({}, set(), {})

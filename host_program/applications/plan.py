@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import os
 import time
 
-from host_program.applications import project, selection
+from host_program.applications import project, selection, way_back
 from host_program.applications.project import Application
 from host_program.settings import Host
 from host_program.system import changes, systemd
@@ -34,10 +35,17 @@ def outdated(host: Host) -> list[Application]:
         is_due = unit.sub == "exited" and not (fingerprint and application.memory.exists(host))
         # A removal may have been refused for the sake of data that has been moved since.
         is_due = is_due or (unit.is_failing and not fingerprint)
+        is_due = is_due or (bool(os.environ.get(way_back.FORMER)) and _has_miscopied_files(application))
         return fingerprint != application.requested.read(host) or unit.active not in systemd.UP or is_due
 
     # A removal comes first, because the application that takes its place waits for it.
     return sorted(filter(is_outdated, every), key=lambda each: each.name in selection.selected(host))
+
+
+def _has_miscopied_files(application: Application) -> bool:
+    from host_program.applications import copy_plan  # noqa: PLC0415 - only an upgrade reads the files
+
+    return bool(copy_plan.find_miscopied(application))
 
 
 def restart(application: Application) -> Change:

@@ -15,7 +15,7 @@ import shutil
 from shlex import quote
 
 from host_program import state
-from host_program.applications import memory
+from host_program.applications import integrity, memory
 from host_program.applications.compose import StartError
 from host_program.applications.copy_plan import CopyPlan, find_link, free_name, refuse_link
 from host_program.applications.project import Application, Difference, read_list
@@ -40,6 +40,8 @@ def stage(application: Application, plan: CopyPlan) -> None:
     os.mkdir(staged, 0o700)
     for number, (name, source) in enumerate(sources.items()):
         _copy(source, f"{staged}/{number}", int(plan.wanted[name].split()[0], 8))
+    # The package manager may have begun another installation meanwhile.
+    integrity.verify(application)
     journal = [[(name, plan.list_digests(name)) for name in names] for names in (plan.removed, plan.written)]
     listed = "".join(f"{entry} {name}\n" for name, entry in plan.listed.items())
     for name, text in (("list", listed), ("planned", json.dumps(journal))):

@@ -1,80 +1,120 @@
-"""Scenario: dpkg is killed or the disk is full in an upgrade: the version is old or new, and a retry heals."""
+"""dpkg is killed while it replaces an application's files, and the host serves one whole release at all times."""
 
-from collections.abc import Iterator
+import random
+import re
 from pathlib import Path
 
 import pytest
 
-from consul_docker_host.testbed import tree
-from consul_docker_host.testbed.distributions import Distribution
-from consul_docker_host.testbed.host import Host
-from consul_docker_host.testbed.lab import Lab
-from tests.install.deb_kit import Deb, heal
-from tests.install.kit import FILL
-from tests.install.step_kit import KILLS, Interruption, choose, scripts
-from tests.support.containers.upstream import Upstream
-from tests.support.packages import NAME, Installer
+from consul_docker_host.testbed.images import put_file
+from tests.install import compose_kit
+from tests.install.compose_kit import Site, lines_of
+from tests.support.containers.application import reboot
+from tests.support.packages import NAME, wait_for_consul
+from tests.support.releases import export_last_release
 
-pytestmark = [pytest.mark.long, pytest.mark.family("deb"), pytest.mark.runs_on("debian-13")]
-LOAD_BYTECODE = """
-import marshal, pathlib, sys
-for path in pathlib.Path(sys.argv[1]).rglob("*.pyc"):
-    marshal.loads(path.read_bytes()[16:])
+pytestmark = [
+    pytest.mark.only_on("debian-13"),
+    pytest.mark.sequence,
+    pytest.mark.long,
+    pytest.mark.needs("history"),
+    pytest.mark.timeout(1200),
+]
+KILLER = Path(__file__).parents[1] / "support/programs/kill_dpkg.py"
+PROGRAM = b"""#!/bin/sh
+trap exit TERM
+httpd -p 80 -h /
+sleep 3600 &
+wait
 """
+# Without a restart policy, only the unit starts it after a boot.
+SHOP = """
+services:
+  web:
+    image: app
+    ports: ["80"]
+    labels: {SERVICE_NAME: web}
+    environment: {FROM_COMPOSE: "RELEASE", FROM_VARIABLES: "${NUMBER}"}
+    volumes: ["./www:/www:ro"]
+"""
+FILES = 600
+UNIT = f"{NAME}-application@shop.service"
+SERVED = "docker exec shop-web-1 sh -c '{ cat /www/*; echo $FROM_COMPOSE; echo $FROM_VARIABLES; } | sort -u'"
+
+
+def build(site, number, **source):
+    """Build the release with this number, and return its path on the host."""
+    files = {f"www/{each:03}": f"{number}\n" for each in range(FILES)} | {
+        "compose.yaml": SHOP.replace("RELEASE", number)
+    }
+    compose_kit.write_files(site.project / "shop", files)
+    version = f"{'1' if source else '2'}.{number}.0"
+    package = compose_kit.build(site.project, version, [f"shop\nvariables = {{ NUMBER = {number} }}"], **source)
+    put_file(site.host.container, f"/var/tmp/{version}.deb", package)
+    return f"/var/tmp/{version}.deb"
+
+
+def kill_dpkg(host, package, event, count):
+    output = host.run(["python3", "/root/kill_dpkg.py", package, event, str(count)], seconds=120).output
+    assert "dpkg ended with -9" in output
+
+
+def served(host):
+    return host.run(SERVED, check=False).stdout.split()
 
 
 @pytest.fixture(scope="module")
-def host(
-    lab: Lab, ready: str, upstream: Upstream, distribution: Distribution, installer: Installer, old: Path
-) -> Iterator[Host]:
-    """Give a host with all that the package depends on, and both versions at hand."""
-    with lab.host(ready, name=f"{distribution.name}-killed-upgrade", resolv_conf=upstream.resolv_conf) as host:
-        installer.bring(host)
-        Deb(host).put(old)
-        yield host
+def site(lab, upstream, installer, tmp_path_factory):
+    with compose_kit.host_with_docker(lab, upstream, installer, "host-1", PROGRAM) as host:
+        host.put("/root/kill_dpkg.py", KILLER.read_bytes())
+        yield Site(host, tmp_path_factory.mktemp("project"))
 
 
-@pytest.mark.timeout(1800)
-def test_an_upgrade_killed_at_any_step_is_the_old_or_the_new_version(
-    host: Host, installer: Installer, old: Path
-) -> None:
-    deb, before = Deb(host), host.tree()
-
-    def go_back() -> None:
-        deb.dpkg("--force-confold", "--install", f"/var/tmp/{old.name}")
-
-    go_back()
-    command = ["dpkg", "--force-confold", "--install", installer.target]
-    upgrade = Interruption(host=host, command=command, back=go_back)
-    steps = upgrade.steps()
-    assert scripts(steps) == ["prerm", "preinst", "postrm", "postinst"]
-    deb.dpkg("--force-confold", "--install", installer.target)
-    new = deb.version()
-    for step in choose(steps, KILLS):
-        go_back()
-        upgrade.kill(step)
-        heal(host, installer.target)
-        assert deb.version() in {"0.0.9", new}
-        assert host.failed_units() == ""
-    deb.dpkg("--purge", NAME)
-    assert tree.compare(before, host.tree()) == tree.Difference(left=(), changed=(), missing=())
+@pytest.fixture(scope="module")
+def packages(site):
+    return {number: build(site, number) for number in "12"}
 
 
-@pytest.mark.parametrize("folder", ["/usr/lib/consul-docker-host", "/etc/dnsmasq.d"])
-def test_a_full_disk_leaves_the_old_version_whole(host: Host, installer: Installer, old: Path, folder: str) -> None:
-    deb = Deb(host)
-    deb.dpkg("--force-confold", "--install", f"/var/tmp/{old.name}")
-    # All that is there fits, and nothing more.
-    host.run(FILL.format(folder=folder))
-    failed = deb.dpkg("--force-confold", "--install", installer.target, check=False)
-    left = host.output(f"ls -A {folder} | grep -c dpkg-new || :")
-    # The way back compiles the program again, and Python 3.9 does not write the same bytes each time.
-    loaded = host.run(["python3", "-c", LOAD_BYTECODE, folder], check=False)
-    changed = host.run(f"diff -r -x '*.pyc' /var/tmp/full {folder}", check=False).output.strip()
-    host.run(f"umount {folder}; rm -rf /var/tmp/full")
-    assert failed.returncode != 0
-    assert "No space left" in failed.output
-    assert loaded.returncode == 0, loaded.output
-    assert (changed, left) == ("", "0") or folder.startswith("/etc")
-    heal(host, installer.target)
-    deb.dpkg("--purge", NAME)
+def test_the_upgrade_repairs_a_host_on_which_the_last_release_has_mixed_two_versions(site, packages, tmp_path):
+    host, source = site.host, export_last_release(tmp_path / "source")
+    first, second = (build(site, number, source=source) for number in "12")
+    host.run(["apt-get", "install", "--yes", first], seconds=300)
+    wait_for_consul(host)
+    site.wait_for("ok")
+    kill_dpkg(host, second, "placed", 20)
+    host.run(["systemctl", "restart", UNIT])
+    host.wait_until(lambda: served(host) == ["1", "2"], 90, what="the mix of both versions")
+    host.run(f"dpkg --configure -a; apt-get install --yes {packages['2']}", seconds=300)
+    site.wait_for("ok")
+    assert (served(host), host.output("find /var/lib/*-applications -name '*.saved'")) == (["2"], "")
+
+
+@pytest.mark.parametrize(
+    ("event", "most", "then"),
+    [
+        ("placed", FILES // 2, "boot"),
+        ("placed", 3, "start"),
+        ("unpacked", FILES // 2, "start"),
+        ("cleaned", FILES // 2, "start"),
+    ],
+)
+def test_one_whole_version_serves_after_a_kill_and_the_remedy_completes_the_update(site, packages, event, most, then):
+    host, count = site.host, random.SystemRandom().randint(1, most)
+    (old,) = served(host)
+    (new,) = packages.keys() - {old}
+    print(f"dpkg is killed when it has {event} {count} files")
+    kill_dpkg(host, packages[new], event, count)
+    reboot(host) if then == "boot" else host.run(["systemctl", "restart", UNIT])
+    if event == "placed":
+        line = site.wait_for("broken", "the former version still serves" if most > 3 else "the package is incomplete")
+        assert "the package is incomplete" in line["text"]
+        assert not any("changed on this host" in each["text"] for each in lines_of(host))
+        host.wait_until(lambda: host.run("getent hosts web.service.consul", check=False).stdout, 60)
+        remedy = re.search(r"dpkg --configure .*? PACKAGE", line["remedy"])[0]
+    else:
+        site.wait_for("ok")
+        remedy = "dpkg --configure -a; apt-get install --reinstall PACKAGE"
+    assert served(host) == [new if event == "cleaned" else old]
+    host.run(remedy.replace("PACKAGE", f"--yes --allow-downgrades {packages[new]}"), seconds=300)
+    site.wait_for("ok")
+    assert served(host) == [new]

@@ -74,15 +74,17 @@ def render_applications(settings: Settings, work: Workspace, suspects: Suspects 
 def _render(settings: Settings, work: Workspace, suspects: Suspects) -> list[Rendered]:
     files: list[Rendered] = []
     selected: list[Binding] = []
-    projects = []
+    projects, index = [], []
     mistakes = Mistakes()
     for application in settings.applications:
         with mistakes.collected():
             name, own = application.name, _read(application, settings, work, mistakes)
             files += own.values()
-            files.append(Rendered(path=f"{APPLICATIONS}{name}.files", content=_listed(own.items()).encode()))
             project = _project(application, own, work)
-            files += _beside(application, project, settings)
+            beside = _beside(application, project, own, settings)
+            files += beside.values()
+            digests = {ending: file.as_entry().sha256 for ending, file in beside.items()}
+            index.append(_index_entry(application, project) | {"digests": digests})
             projects.append((application, project))
             check_project(project, secrets_file(name))
             bindings = read_bindings(project)
@@ -98,7 +100,7 @@ def _render(settings: Settings, work: Workspace, suspects: Suspects) -> list[Ren
             mistakes.errors += sorted(errors, key=_position)
     mistakes.errors += check_names(projects, settings)
     mistakes.refuse()
-    if index := [_index_entry(*each) for each in projects]:
+    if index:
         files.append(Rendered(path=f"{APPLICATIONS}index.json", content=f"{json.dumps(index, indent=2)}\n".encode()))
     return files
 
@@ -176,22 +178,25 @@ def _exposed(
     yield from refuse_secret_files(work, work.project / application.directory, found, suspects, removal)
 
 
-def _beside(application: Application, project: Project, settings: Settings) -> list[Rendered]:
-    """Return the files beside an application's directory; a host runs its update when one of them changes."""
+def _beside(
+    application: Application, project: Project, own: Mapping[str, Rendered], settings: Settings
+) -> dict[str, Rendered]:
+    """Return the files beside an application's directory by their endings; a change of one of them is an update."""
     policies = (service.get("pull_policy").text for service in project.services.values())
     may_pull = any(policy == "always" or "$" in policy for policy in policies)
     texts = {
+        "files": _listed(own.items()),
         # By this list a host keeps the files that an earlier package has shipped.
         "exclude": "".join(f"{pattern}\n" for pattern in application.exclude),
         "variables": env_file.as_text(application.variables),
         "env-files": "".join(f"{path}\n" for path in env_files_outside(project)),
         "release": f"{settings.package.version}\n" if may_pull else "",
     }
-    return [
-        Rendered(path=f"{APPLICATIONS}{application.name}.{ending}", content=text.encode())
+    return {
+        ending: Rendered(path=f"{APPLICATIONS}{application.name}.{ending}", content=text.encode())
         for ending, text in texts.items()
         if text
-    ]
+    }
 
 
 def _values(application: Application) -> dict[str, str]:

@@ -9,6 +9,7 @@ from unittest.mock import Mock
 import pytest
 
 from host_program.applications import edits, unit
+from host_program.applications.compose import StartError
 from host_program.containers.registrar import signals
 from host_program.containers.registrar.engine import Event
 from host_program.health.checks import application as item
@@ -95,8 +96,9 @@ def test_a_file_that_is_edited_in_both_directories_is_saved_before_a_reinstallat
     host.write(f"{COPY}/shop/conf/a b", "b")
     (line,) = lines(shop)
     assert line.code == "application-edited"
-    follow(shop, line)
-    assert [each.code for each in lines(shop)] == ["application-files-lost"]
+    with pytest.raises(StartError, match="the package is incomplete"):
+        follow(shop, line)
+    assert [each.code for each in lines(shop)] == ["application-files-lost", ""]
 
 
 def test_a_second_check_reads_only_changed_files_of_the_same_size(host, shop, monkeypatch):

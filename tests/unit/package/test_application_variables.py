@@ -1,5 +1,6 @@
 """The variables that a package gives its applications, and the index of what hosts must add."""
 
+import hashlib
 import json
 
 import pytest
@@ -85,13 +86,16 @@ def test_a_wrong_key_on_the_command_line_is_refused(tmp_path, pair, message):
 
 def test_the_index_has_what_hosts_must_set_in_the_order_of_the_settings(tmp_path):
     text = SHOP + VARIABLES + BLOG + '[test]\nvariables = { NEEDED = "a" }\n'
-    assert json.loads(shipped(*project(tmp_path, {"compose.yaml": COMPOSE}, text))["index.json"]) == [
+    files = shipped(*project(tmp_path, {"compose.yaml": COMPOSE}, text))
+    digests = {name: hashlib.sha256(content).hexdigest() for name, content in files.items()}
+    assert json.loads(files["index.json"]) == [
         {
             "name": "shop",
             "variables": ["KEY", "NEEDED", "QUEUE"],
             "defaults": ["TAG", "PORT", "COMPOSE_PROFILES", "DATA"],
             "data": ["/srv"],
             "images": {"web": "shop:1.2"},
+            "digests": {"files": digests["shop.files"], "variables": digests["shop.variables"]},
         },
         {
             "name": "blog",
@@ -99,6 +103,7 @@ def test_the_index_has_what_hosts_must_set_in_the_order_of_the_settings(tmp_path
             "defaults": [],
             "data": ["./data"],
             "images": {"web": "shop:${TAG}"},
+            "digests": {"files": digests["blog.files"]},
         },
     ]
 
