@@ -108,11 +108,11 @@ class Comparison:
         """Yield the edits, each with the commands that set them aside and restore the package's version."""
         if self._edited:
             yield Edit(_describe(list(map(self._copy_of, self._edited))), self._restore_copies(self._edited))
-        paths = [f"{self._shipped}/{name}" for name in self._damaged]
-        if (beside := list(integrity.find_damaged_beside(self._application))) or (paths and self._is_interrupted()):
-            yield LostFiles(integrity.describe([*beside, *paths]), integrity.REINSTALL)
-        elif paths:
-            yield self._of_package(paths)
+        inside = [f"{self._shipped}/{name}" for name in self._damaged]
+        if (beside := list(integrity.find_damaged_beside(self._application))) or (inside and self._is_interrupted()):
+            yield LostFiles(integrity.describe([*beside, *inside]), integrity.REINSTALL)
+        elif inside:
+            yield self._of_package(inside)
         if self._unsure:
             paths = _named(list(map(self._copy_of, self._unsure)))
             text = f"{paths} differs from the package's version, but a container may write it, because :ro is missing"

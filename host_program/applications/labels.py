@@ -65,15 +65,14 @@ def choose(
         if is_unfit or not is_same:
             # Everybody with access to Docker reads a label, so it must not be a digest of a secret.
             label = os.urandom(32).hex() if is_unfit or version.secrets[name] else service.digest
-        own_labels = [serving.label(each, compose.DIGEST) for each in own]
-        extended = additions.extend_label(application, label, config["services"][name], own_labels)
-        choice.services[name] = service._replace(digest=extended)
+        choice.services[name] = service._replace(digest=label)
         choice.known[name] = [service.digest, inputs, label]
         # Compose may stop a container for a change that leaves its label, such as a smaller scale.
         if own and description != service.digest:
             choice.disturbed.add(name)
-    wanted = {(name, service.digest) for name, service in choice.services.items()}
     present = {(serving.label(each, held.SERVICE), serving.label(each, compose.DIGEST)) for each in containers}
+    choice.services.update(additions.extend_labels(application, config, choice.services, present))
+    wanted = {(name, service.digest) for name, service in choice.services.items()}
     choice.disturbed.update(name for name, _ in present - wanted)
     return choice
 

@@ -27,6 +27,9 @@ services:
   web: {image: app, restart: always, environment: {WORD: "${WEB:-}"}, depends_on: [db]}
   db: {image: app, restart: always}
   worker: {image: app, environment: {WORD: "${WORKER:-}"}}
+  cache: {image: app, restart: always, environment: {WORD: "${CACHE:-}"}}
+  client: {image: app, restart: always, depends_on: [cache]}
+  sidecar: {image: app, restart: always, network_mode: "service:cache"}
   own: {image: app, restart: always, environment: {WORD: "${WEB:-}"}, logging: {options: {max-size: 1g}}}
 """
 LIMIT, OWN = {"max-file": "3", "max-size": "10m"}, {"max-size": "1g"}
@@ -54,7 +57,7 @@ def site(request, lab, upstream, installer, packages):
 def containers(site):
     """Return the ID and the options of the log of each service's container, once the application serves."""
     site.wait_for("ok")
-    found = json.loads(site.host.output("docker inspect shop-web-1 shop-db-1 shop-worker-1 shop-own-1"))
+    found = json.loads(site.host.output("docker ps --quiet --filter name=shop- | xargs docker inspect"))
     return {each["Name"].split("-")[1]: (each["Id"], each["HostConfig"]["LogConfig"]["Config"]) for each in found}
 
 
@@ -66,7 +69,7 @@ def apply(site, secrets):
 
 def test_the_limit_comes_with_the_next_replacement_and_causes_none(site, packages):
     before = containers(site)
-    assert [options for _, options in before.values()] == [{}, {}, {}, OWN]
+    assert {name: options for name, (_, options) in before.items() if options} == {"own": OWN}
     compose_kit.install(site.host, packages[1])
     apply(site, "UNUSED=1\n")
     assert containers(site) == before
@@ -80,6 +83,18 @@ def test_the_limit_comes_with_the_next_replacement_and_causes_none(site, package
     assert last == after | {"worker": (last["worker"][0], LIMIT)}
 
 
+def test_a_container_gets_the_limit_exactly_if_compose_replaces_it_with_another(site):
+    before = containers(site)
+    apply(site, "WEB=1\nWORKER=1\nCACHE=1\n")
+    after = containers(site)
+    replaced = {name: options for name, (ident, options) in after.items() if ident != before[name][0]}
+    # Compose replaces the services that only depend on another up to version 2.29.3.
+    more = {"client": LIMIT} if "2.26" in site.host.output("docker compose version") else {}
+    assert replaced == {"cache": LIMIT, "sidecar": LIMIT, **more}
+    site.host.run(["systemctl", "restart", f"{NAME}-application@shop.service"])
+    assert containers(site) == after
+
+
 def test_the_last_release_takes_the_containers_over_again(site, packages):
     before = containers(site)
     compose_kit.install(site.host, packages[0])
@@ -87,4 +102,5 @@ def test_the_last_release_takes_the_containers_over_again(site, packages):
     after = containers(site)
     assert (after["db"], after["own"], after["web"][1]) == (before["db"], before["own"], {})
     # It drains the containers that it replaces.
-    assert "updating web worker" in site.host.output(f"journalctl -u {NAME}-application@shop.service")
+    limited = " ".join(sorted(name for name, (_, options) in before.items() if options == LIMIT))
+    assert f"updating {limited}" in site.host.output(f"journalctl -u {NAME}-application@shop.service")

@@ -27,6 +27,7 @@ class FakeDocker:
         self.unknown = []
         self.log = ""
         self.jobs = ""
+        self.compose_version = "2.26.1"
         self.log_driver = "json-file"
         self.crashing = set()
         self.declared = {}
@@ -129,7 +130,7 @@ class FakeDocker:
 
     def _docker_compose(self, words, options, text):
         if words[0] == "version":
-            return "2.26.1"
+            return self.compose_version
         values = [option.partition("=")[::2] for option in options]
         name = dict(values)["--project-name"]
         if words[0] in {"down", "stop"}:

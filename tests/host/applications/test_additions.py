@@ -59,3 +59,15 @@ def test_a_container_that_somebody_has_removed_returns_with_the_limit(host, dock
     del docker.containers["shop-db-1"]
     release(others=DB)
     assert (limits(host), docker.events) == ({"db": LIMIT}, ["create db", "undrain"])
+
+
+@pytest.mark.parametrize(("version", "more"), [("2.26.1-4", {"client"}), ("2.29.4", set()), ("5.5.0", set())])
+def test_the_services_that_compose_replaces_with_another_get_the_limit(host, docker, release, version, more):
+    client = {"image": "db:1", "depends_on": {"web": {}}}
+    others = DB | {"client": client, "sidecar": client | {"network_mode": "service:web"}}
+    others |= {"backup": client | {"volumes_from": ["web:ro"]}}
+    docker.log_driver, docker.compose_version = "journald", version
+    release(others=others)
+    docker.log_driver = "json-file"
+    release("web:2", others=others)
+    assert limits(host).keys() == {"web", "sidecar", "backup", *more}
