@@ -22,8 +22,7 @@ def main(package, event, count):
         assert libc.inotify_add_watch(watch, directory.encode(), EVENTS[event]) > 0
     # On one processor and with the higher priority, this process runs soon after each event.
     os.sched_setaffinity(0, {min(os.sched_getaffinity(0))})
-    dpkg = subprocess.Popen(["dpkg", "--install", package])
-    os.nice(-20)
+    dpkg = subprocess.Popen(["nice", "dpkg", "--install", package])
     while count > 0:
         events = os.read(watch, 1 << 16)
         while events:
