@@ -15,9 +15,10 @@ from host_program.applications.stored_data import digest_of
 from host_program.containers.registrar import held
 from host_program.system.process import run
 
+# apt refuses to work while a half-installed version is in none of its repositories, even if it is given the file.
 REINSTALL = (
-    "deploy again, or install the package again by its name or file: dpkg --configure -a; apt-get install --reinstall"
-    " PACKAGE (with rpm: dnf upgrade PACKAGE, or else dnf reinstall PACKAGE)"
+    "deploy again, or install the package again: dpkg --install FILE, or rpm --upgrade --force FILE; from a repository:"
+    " dpkg --configure -a; apt-get install --reinstall NAME, or dnf upgrade NAME; dnf reinstall NAME"
 )
 
 

@@ -1,7 +1,6 @@
 """dpkg is killed while it replaces an application's files, and the host serves one whole release at all times."""
 
 import random
-import re
 from pathlib import Path
 
 import pytest
@@ -110,11 +109,10 @@ def test_one_whole_version_serves_after_a_kill_and_the_remedy_completes_the_upda
         assert "the package is incomplete" in line["text"]
         assert not any("changed on this host" in each["text"] for each in lines_of(host))
         host.wait_until(lambda: host.run("getent hosts web.service.consul", check=False).stdout, 60)
-        remedy = re.search(r"dpkg --configure .*? PACKAGE", line["remedy"])[0]
+        assert "dpkg --install FILE" in line["remedy"]
     else:
         site.wait_for("ok")
-        remedy = "dpkg --configure -a; apt-get install --reinstall PACKAGE"
     assert served(host) == [new if event == "cleaned" else old]
-    host.run(remedy.replace("PACKAGE", f"--yes --allow-downgrades {packages[new]}"), seconds=300)
+    host.run(["dpkg", "--install", packages[new]], seconds=300)
     site.wait_for("ok")
     assert served(host) == [new]
