@@ -11,6 +11,7 @@ from host_program.applications import (
     differences,
     directory,
     empty_storage,
+    integrity,
     labels,
     memory,
     mounts,
@@ -39,7 +40,11 @@ class Update:
         """Read the project and its secrets."""
         self.application = application
         self.memory = memory.read(application)
-        self.preview = directory.preview(application)
+        try:
+            self.preview = directory.preview(application)
+        except integrity.IncompleteError:
+            integrity.start_former_version(application)
+            raise
         self.config = compose.read_config(application, self.preview)
         self.as_run = mounts.as_run(application, self.preview, self.config)
         self.secrets = secrets.of_services(application, self.preview, self.as_run)
@@ -65,6 +70,8 @@ class Update:
         losses = self._refuse_empty_storage(successor)
         self._refuse_shared_storage(successor)
         staging.stage(self.application, plan)
+        if self.application.fingerprint() != fingerprint:
+            raise StartError("its files or secrets have changed during the update", "wait for the unit's next attempt")
         self._note_what_is_left_behind(successor, losses)
         # From here on, the former version may stop serving.
         self._drain(disturbed)
@@ -132,7 +139,7 @@ class Update:
 
     def _choose_labels(self, plan: CopyPlan) -> set[str]:
         """Give each service the label by which Compose replaces or keeps it; return those that it may stop."""
-        version = labels.Version(self.preview, self.config, self._images, plan.listed, self.secrets)
+        version = labels.Version(self.preview, self.config, self._images, plan.listed, self.secrets, plan.miscopied)
         choice = labels.choose(self.application, version, self.memory.labels, self._containers)
         self.services = choice.services
         self.memory.labels = choice.known

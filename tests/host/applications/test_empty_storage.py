@@ -236,9 +236,9 @@ def rename(host, docker, version):
         host.configure(f"{setting}\n")
         services = {service: {"image": image, "volumes": mounts, **web}}
         volumes = {"rows": volume or {}, "new": {}}
-        ship(host, {"compose.yaml": json.dumps({"services": services, "volumes": volumes})}, "store")
         entry = {"name": "store", "data": ["volume rows"], "images": {service: image}}
         host.write(f"{project.SHIPPED[1:]}/index.json", json.dumps([entry]))
+        ship(host, {"compose.yaml": json.dumps({"services": services, "volumes": volumes})}, "store")
         return [Application(load_host(str(host.root)), name) for name in ("shop", "store")]
 
     return replace
