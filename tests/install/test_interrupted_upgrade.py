@@ -6,6 +6,7 @@ from pathlib import Path
 import pytest
 
 from consul_docker_host.testbed.images import put_file
+from pyinfra_deploy.remote import script
 from tests.install import compose_kit
 from tests.install.compose_kit import Site, lines_of
 from tests.support.containers.application import reboot
@@ -113,6 +114,7 @@ def test_one_whole_version_serves_after_a_kill_and_the_remedy_completes_the_upda
     else:
         site.wait_for("ok")
     assert served(host) == [new if event == "cleaned" else old]
-    host.run(["dpkg", "--install", packages[new]], seconds=300)
+    as_deploy = script.command("install.sh", "deb", packages[new])
+    host.run(as_deploy if then == "boot" else ["dpkg", "--install", packages[new]], seconds=300)
     site.wait_for("ok")
     assert served(host) == [new]

@@ -27,6 +27,17 @@ install_by_apt() {
     run_apt install --allow-downgrades "$@"
 }
 
+# unpack_interrupted ARGUMENT...: apt takes no file for a package that dpkg has left half-installed
+unpack_interrupted() {
+    for file; do
+        case $file in /*.deb) ;; *) continue ;; esac
+        name=$(dpkg-deb --field "$file" Package)
+        # shellcheck disable=SC2016
+        flag=$(dpkg-query --show --showformat='${db:Status-Eflag}' "$name" 2>/dev/null)
+        [ "$flag" != reinstreq ] || unlocked dpkg --unpack "$file" || return
+    done
+}
+
 install_by_zypper() {
     if ! $routine; then
         simulate install $force "$@" || return
@@ -85,7 +96,7 @@ if [ "$family" != rpm ]; then
         printf '%s\n' "$ROUTINE_APT" >"$config"
     fi
     install_by_apt ${config:+"--config-file=$config"} "$@" ||
-        { unlocked apt-get update && install_by_apt "$@"; }
+        { unpack_interrupted "$@" && unlocked apt-get update && install_by_apt "$@"; }
     exit
 fi
 action=install
