@@ -9,9 +9,9 @@ from shlex import quote
 
 from host_program.applications import compose_files, data_files
 from host_program.applications.compose import StartError
-from host_program.applications.mounts import is_below
 from host_program.applications.project import Application, Difference, read_list
 from host_program.applications.stored_data import database_at, digest_of, files_below
+from host_program.containers.data_paths import is_below
 from host_program.system.files import SUFFIX, read_text
 from host_program.system.output import PROGRAM
 

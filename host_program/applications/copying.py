@@ -7,8 +7,8 @@ from collections.abc import Collection, Iterable
 from shlex import quote
 from typing import NamedTuple
 
-from host_program.applications.mounts import is_below
 from host_program.applications.spare import overlaps
+from host_program.containers.data_paths import is_below
 from host_program.system.files import SUFFIX
 
 

@@ -13,10 +13,10 @@ from shlex import quote
 from host_program import state
 from host_program.applications import compose_files, integrity, memory
 from host_program.applications.copy_plan import FOUND, free_name
-from host_program.applications.mounts import is_below
 from host_program.applications.project import Application, Difference, read_list
 from host_program.applications.serving import Container
 from host_program.applications.stored_data import database_at, digest_of
+from host_program.containers.data_paths import is_below
 from host_program.system.files import matching
 from host_program.system.output import PROGRAM, Failure
 

@@ -9,10 +9,11 @@ from typing import NamedTuple
 
 from host_program.applications import compose, copying, left_data, memory, project, serving, spare, storage
 from host_program.applications.compose import Config, StartError
-from host_program.applications.mounts import Mount, is_below, of_project
+from host_program.applications.mounts import Mount, of_project
 from host_program.applications.project import Application
 from host_program.applications.serving import Container
 from host_program.applications.stored_data import is_up_to_date
+from host_program.containers import data_paths
 from host_program.containers.registrar import UnansweredError, engine, held
 from host_program.system import docker
 from host_program.system.output import PROGRAM
@@ -69,8 +70,8 @@ def name_in_project(application: Application, source: str) -> str:
     """Return what the package's index calls storage, which another name of the application does not change."""
     top = application.host.path(application.directory)
     if source.startswith("/"):
-        return f"./{os.path.relpath(source, top)}" if is_below(source, top) else source
-    return f"volume {storage.ANONYMOUS.sub('', source).removeprefix(f'{application.name}_')}"
+        return f"./{os.path.relpath(source, top)}" if data_paths.is_below(source, top) else source
+    return f"volume {data_paths.ANONYMOUS.sub('', source).removeprefix(f'{application.name}_')}"
 
 
 class Loss(NamedTuple):
@@ -106,7 +107,7 @@ class Successor:
     def _find_mounts(self) -> Iterator[Mount]:
         """Yield the mounts with the volumes of the images. Compose hands anonymous volumes on to the next container."""
         running = storage.of_containers(self._application, self._containers)
-        inherited = {each[::2]: each.source for each in running if storage.ANONYMOUS.fullmatch(each.source)}
+        inherited = {each[::2]: each.source for each in running if data_paths.ANONYMOUS.fullmatch(each.source)}
         found = {
             (name, target): Mount(name, "", target, is_writable=True)
             for name, targets in self.declared.items()
@@ -185,9 +186,9 @@ class Successor:
         """Return whether a service gets other storage for data that it must not lose."""
         old, new = loss.old, loss.new
         labels = self._config["services"][new.service].get("labels") or {}
-        if old.source == new.source or not new.is_writable or storage.is_disposable(labels, new.target):
+        if old.source == new.source or not new.is_writable or data_paths.is_disposable(labels, new.target):
             return False
-        if not new.source and storage.ANONYMOUS.fullmatch(old.source) and new.service in self._jobs():
+        if not new.source and data_paths.ANONYMOUS.fullmatch(old.source) and new.service in self._jobs():
             return False
         owner = Application(self._application.host, loss.owner)
         if spare.is_of_host(owner.host, self._path_of(old.source, loss.old_below)):
@@ -244,7 +245,7 @@ class Successor:
         whose = "its" if loss.owner == self._application.name else f"{loss.owner}'s"
         return (
             f"{loss.new.service} would start with {what} at {loss.new.target},"
-            f" while {whose} data is in {storage.name_of(loss.old.source + loss.old_below)}"
+            f" while {whose} data is in {data_paths.name_of(loss.old.source + loss.old_below)}"
         )
 
     def _advise(self, losses: list[Loss]) -> str:
@@ -290,4 +291,4 @@ class Successor:
 
 def _covering(mounts: dict[str, Mount], path: str) -> Mount | None:
     """Return the mount that provides a path of a container."""
-    return mounts.get(max((target for target in mounts if is_below(path, target)), key=len, default=""))
+    return mounts.get(max((target for target in mounts if data_paths.is_below(path, target)), key=len, default=""))

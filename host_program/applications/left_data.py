@@ -11,9 +11,10 @@ from typing import NamedTuple
 
 from host_program import state
 from host_program.applications import project, serving, spare, storage
-from host_program.applications.mounts import Mount, is_below
+from host_program.applications.mounts import Mount
 from host_program.applications.project import Application, Difference
 from host_program.applications.stored_data import database_at
+from host_program.containers import data_paths
 from host_program.containers.registrar import UnansweredError, held
 from host_program.settings import Host
 from host_program.system.files import locked
@@ -73,12 +74,12 @@ def note_replaced(application: Application, source: str) -> None:
 def was_disposable(application: Application, service: str, path: str) -> bool:
     """Return whether the version that has the containers lets a service lose the files at a path."""
     own = (each for each in serving.containers(application) if serving.label(each, held.SERVICE) == service)
-    return any(storage.is_disposable(each["Config"]["Labels"], path) for each in own)
+    return any(data_paths.is_disposable(each["Config"]["Labels"], path) for each in own)
 
 
 def _may_be_missed(application: Application, source: str) -> bool:
     """Return False for a path of the host, unless it is a database or directly above one."""
-    if not source.startswith("/") or is_below(source, application.host.path(application.directory)):
+    if not source.startswith("/") or data_paths.is_below(source, application.host.path(application.directory)):
         return True
     paths = (source, *glob.glob(f"{glob.escape(source)}/*"))
     return not spare.is_of_host(application.host, source) and any(map(database_at, paths))
@@ -87,7 +88,7 @@ def _may_be_missed(application: Application, source: str) -> bool:
 def of_application(application: Application) -> list[str]:
     """Return the names of what an application has left, without the originals of copies."""
     left = read(application.host).items()
-    return [storage.name_of(source) for source, each in left if each.application == application.name and each.target]
+    return [data_paths.name_of(source) for source, each in left if each.application == application.name and each.target]
 
 
 def warnings(host: Host) -> list[Difference]:
@@ -113,7 +114,7 @@ def _warning(application: Application, source: str, left: Left, used: Collection
     if spare.is_own(application, source) and not is_needed:
         remedy += f"; to delete it: rm -r {quote(source)}" if is_path else f"; to delete it: docker volume rm {source}"
     empty = f", and {left.heir} has started with empty storage" if left.heir else ""
-    text = f"{left.application} has left data in {storage.name_of(source)}{empty}"
+    text = f"{left.application} has left data in {data_paths.name_of(source)}{empty}"
     return Difference(text, f"{remedy}; to keep it without a warning: rm {state.LEFT_DATA}")
 
 

@@ -8,7 +8,6 @@ from typing import NamedTuple
 
 from host_program.applications.compose import Config
 from host_program.applications.project import Application
-from host_program.containers.data_paths import is_below as is_below  # noqa: PLC0414 - exported
 
 
 class Mount(NamedTuple):

@@ -11,6 +11,7 @@ from host_program.applications.compose import Config, StartError
 from host_program.applications.project import SECRETS, Application, read_list
 from host_program.applications.serving import Container
 from host_program.applications.stored_data import digest_of
+from host_program.containers import data_paths
 from host_program.containers.registrar import engine
 from host_program.system.files import read_bytes, read_text
 from host_program.system.output import PROGRAM
@@ -54,7 +55,7 @@ def of_services(application: Application, preview: str, config: Config) -> dict[
                 found[name].append(Secret(target, digest_of(source(each["file"])), file))
     for mount in mounts.of_project(config):
         file = _host_file(application, mount.source)
-        if mounts.is_below(file, application.host.path(SECRETS)) and os.path.isfile(source(mount.source)):
+        if data_paths.is_below(file, application.host.path(SECRETS)) and os.path.isfile(source(mount.source)):
             found[mount.service].append(Secret(mount.target, digest_of(source(mount.source)), file))
     return found
 
@@ -73,7 +74,7 @@ def _host_file(application: Application, path: str) -> str:
     directory = application.host.path(application.directory)
     if path == f"{directory}/.env":
         return application.host.path(application.secrets)
-    if mounts.is_below(path, directory):
+    if data_paths.is_below(path, directory):
         shipped = read_list(application.host.path(f"{application.shipped}.files"))
         return "" if os.path.relpath(path, directory) in shipped else path
     return path if path.startswith("/") and (application.host.root or not path.startswith(HIDDEN)) else ""

@@ -5,8 +5,8 @@ from __future__ import annotations
 import os
 
 from host_program.applications import memory, project, storage
-from host_program.applications.mounts import is_below
 from host_program.applications.project import Application
+from host_program.containers import data_paths
 from host_program.containers.data_paths import OF_HOST
 from host_program.containers.registrar import UnansweredError, engine, held
 from host_program.settings import Host
@@ -32,8 +32,8 @@ def is_own(application: Application, source: str) -> bool:
     volume = None if source.startswith("/") else engine.look_up(host, f"/volumes/{source}")
     if volume and not volume.get("Options"):
         owner = (volume.get("Labels") or {}).get(held.PROJECT)
-        return owner == application.name or bool(storage.ANONYMOUS.fullmatch(source))
-    return is_below(locate(host, source), os.path.realpath(host.path(application.directory)))
+        return owner == application.name or bool(data_paths.ANONYMOUS.fullmatch(source))
+    return data_paths.is_below(locate(host, source), os.path.realpath(host.path(application.directory)))
 
 
 def find_used(host: Host) -> set[str]:
@@ -42,11 +42,11 @@ def find_used(host: Host) -> set[str]:
     if not isinstance(listed, list):
         raise UnansweredError("Docker does not answer")
     mounts = (mount for container in listed for mount in container.get("Mounts") or ())
-    sources = {storage.source_of(each) for each in mounts if each["Type"] in {"bind", "volume"}}
+    sources = {data_paths.source_of(each) for each in mounts if each["Type"] in {"bind", "volume"}}
     sources.update(each[1] for name in project.started(host) for each in memory.read(Application(host, name)).storage)
     return {place for place in (locate(host, each) for each in sources) if not is_of_host(host, place)}
 
 
 def overlaps(path: str, other: str) -> bool:
     """Return whether two paths are the same, or one lies in the other."""
-    return is_below(path, other) or is_below(other, path)
+    return data_paths.is_below(path, other) or data_paths.is_below(other, path)

@@ -11,11 +11,7 @@ from host_program.applications.mounts import Mount
 from host_program.applications.project import Application, read_list
 from host_program.applications.serving import Container
 from host_program.applications.stored_data import digest_of, files_below
-from host_program.containers.data_paths import ANONYMOUS as ANONYMOUS  # noqa: PLC0414 - exported
-from host_program.containers.data_paths import NO_DATA
-from host_program.containers.data_paths import is_disposable as is_disposable  # noqa: PLC0414 - exported
-from host_program.containers.data_paths import name_of as name_of  # noqa: PLC0414 - exported
-from host_program.containers.data_paths import source_of as source_of  # noqa: PLC0414 - exported
+from host_program.containers.data_paths import NO_DATA, is_disposable, source_of
 from host_program.containers.registrar import engine, held
 
 

@@ -29,6 +29,7 @@ from host_program.applications import (
 from host_program.applications.compose import StartError
 from host_program.applications.copy_plan import CopyPlan
 from host_program.applications.project import Application, Difference, Record, Service
+from host_program.containers import data_paths
 from host_program.containers.registrar import data_guard, held, replacement, storage_marks
 from host_program.system.output import say
 
@@ -147,7 +148,7 @@ class Update:
 
     def _note_what_is_left_behind(self, successor: empty_storage.Successor, losses: list[empty_storage.Loss]) -> None:
         successor.note(losses)
-        for name in sorted({storage.name_of(each.old.source) for each in losses}):
+        for name in sorted({data_paths.name_of(each.old.source) for each in losses}):
             say(f"starting without the data in {name}, which stays until you delete it")
         old_images.note_used(self.application, self.memory, self._images, self._containers)
 
