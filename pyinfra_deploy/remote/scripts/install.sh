@@ -30,7 +30,10 @@ install_by_apt() {
 # unpack_interrupted ARGUMENT...: apt takes no file for a package that dpkg has left half-installed
 unpack_interrupted() {
     for file; do
-        case $file in /*.deb) ;; *) continue ;; esac
+        case $file in
+            /*.deb) ;;
+            *) continue ;;
+        esac
         name=$(dpkg-deb --field "$file" Package)
         # shellcheck disable=SC2016
         flag=$(dpkg-query --show --showformat='${db:Status-Eflag}' "$name" 2>/dev/null)
