@@ -13,7 +13,9 @@ our_series() {
         source=/etc/apt/sources.list.d/hashicorp.list
     else
         line=gpgkey=file:///etc/pki/rpm-gpg/hashicorp
-        found=$(rpm --query --queryformat '%{version} %{summary}' consul) || return 0
+        # A query format would look like a macro of rpm's own.
+        found=$(LC_ALL=C rpm --query --info consul) || return 0
+        found=$(echo "$found" | sed -nE 's/^(Version|Summary) *: //p' | paste -sd' ')
         source=/etc/yum.repos.d/hashicorp.repo
     fi
     [ "${found#* }" = "$built" ] || grep -qx "$line" $source || return 0
