@@ -62,6 +62,7 @@ complete -c consul-docker-host -n '__consul_docker_host_at unset any' -l no-appl
 complete -c consul-docker-host -n '__consul_docker_host_at apply any' -l help -d 'Print this help'
 complete -c consul-docker-host -n '__consul_docker_host_at apply any' -l render -d 'Only write the files below /run'
 complete -c consul-docker-host -n '__consul_docker_host_at apply any' -l start-empty -r -F -d 'Let an application start without its former data'
+complete -c consul-docker-host -n '__consul_docker_host_at apply any' -l accept-data -r -F -d 'Publish an application with the data that it has now'
 complete -c consul-docker-host -n '__consul_docker_host_at backup any' -F
 complete -c consul-docker-host -n '__consul_docker_host_at backup any' -l help -d 'Print this help'
 complete -c consul-docker-host -n '__consul_docker_host_at restore any' -l help -d 'Print this help'
