@@ -39,6 +39,7 @@ from pyinfra_deploy.planning.rollback_goal import (
 )
 from pyinfra_deploy.planning.way_back import WayBack
 from pyinfra_deploy.record.history import History, Release
+from pyinfra_deploy.remote.check_report import application_states
 from pyinfra_deploy.ssh.session import (
     ask,
 )
@@ -159,7 +160,20 @@ class Rollback(Rollout):
             required=required,
             selections={name: own[name] or built_in or unnamed.get(name, "") for name in hosts},
             inventory={name: self.fleet.targets[name].applications or () for name in hosts},
+            returned=self._find_returned(hosts),
         )
+
+    def _find_returned(self, hosts: Hosts) -> dict[str, set[str]]:
+        """Return the applications that a replaced host keeps out of DNS, unless the inventory gives them to it."""
+        holdings = [each for history in self.histories.values() for each in history.record.data]
+        replaced = {
+            name: {each.application for each in holdings if self.histories[name].data_id in each.replaced}
+            - set(self.fleet.targets[name].applications or ())
+            for name in hosts
+        }
+        asked = {name: data for name, data in hosts.items() if replaced[name]}
+        answers, _ = ask(asked, lambda: application_states(observe("check").check))
+        return {name: {each for each in replaced[name] if answers[name].get(each) == "broken"} for name in answers}
 
     def _use_applications_of(self, way: WayBack) -> None:
         """Let the plan use the former package's applications and their order, and not those of this checkout."""

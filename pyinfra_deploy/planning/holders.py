@@ -83,11 +83,13 @@ def _updated(former: Holding, fleet: Fleet, running: list[str], ids: Mapping[str
 
 
 def _find_replaced(former: Holding, holders: Mapping[str, str], ids: Mapping[str, str]) -> list[str]:
-    """Return the IDs of the former holders that must leave DNS by themselves.
+    """Return the IDs of the former holders in whose place a new one runs, and that must leave DNS by themselves.
 
     One of several hosts that answers keeps its name until its wave, so that enough instances serve.
     """
     staying = set(holders.values()).intersection(former.holders.values())
+    if staying == set(holders.values()):
+        return []
     awaiting_wave = ids.values() if staying else ()
     return [each for each in former.holders.values() if each not in {*staying, *awaiting_wave}]
 

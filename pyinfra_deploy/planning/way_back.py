@@ -18,6 +18,7 @@ class WayBack:
     required: Mapping[str, Names]  # the build's applications, each with the variables that it needs
     selections: Mapping[str, str]  # the value of APPLICATIONS that each of the hosts would have with that build
     inventory: Mapping[str, Names]  # the applications that today's inventory gives each of them
+    returned: Mapping[str, Collection[str]]  # those that are out of DNS there, and would stop the rollback
 
     @property
     def is_complete(self) -> bool:
@@ -37,7 +38,7 @@ class WayBack:
         else:
             undone = self._dropped(host) | self._movable
             names = names - undone | undone.intersection(former)
-        return tuple(name for name in self.required if name in names)
+        return tuple(name for name in self.required if name in names and name not in self.returned.get(host, ()))
 
     def _last_hosts(self, name: str) -> list[str]:
         """Return the hosts that ran an application under the last accepted build that had it."""
