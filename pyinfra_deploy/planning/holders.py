@@ -83,15 +83,16 @@ def _updated(former: Holding, fleet: Fleet, running: list[str], ids: Mapping[str
 
 
 def _find_replaced(former: Holding, holders: Mapping[str, str], ids: Mapping[str, str]) -> list[str]:
-    """Return the IDs of the former holders in whose place a new one runs, and that must leave DNS by themselves.
+    """Return the IDs of the hosts in whose place a new holder runs, and that must leave DNS by themselves.
 
-    One of several hosts that answers keeps its name until its wave, so that enough instances serve.
+    One of several holders that answers keeps its name until its wave, so that enough instances serve.
     """
-    staying = set(holders.values()).intersection(former.holders.values())
-    if staying == set(holders.values()):
+    before, now = former.holders.values(), set(holders.values())
+    if now.issubset(before):
         return []
-    awaiting_wave = ids.values() if staying else ()
-    return [each for each in former.holders.values() if each not in {*staying, *awaiting_wave}]
+    if now.isdisjoint(before):
+        return [*before, *former.outdated]
+    return [each for each in before if each not in {*now, *ids.values()}]
 
 
 def _stays_replaced(holding: Holding, fleet: Fleet, host: str) -> bool:

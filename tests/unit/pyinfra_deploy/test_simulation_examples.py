@@ -144,6 +144,18 @@ def test_a_rollback_does_not_take_back_a_database_host_that_was_given_up(tmp_pat
     assert [each["code"] for each in fleet.deploy().report["plan"]["risks"]] == ["data-left-behind"]
 
 
+def test_one_of_two_database_hosts_that_was_down_during_a_move_returns_without_the_name(tmp_path):
+    fleet = JudgedFleet(tmp_path)
+    fleet.move_application("db", "a,b")
+    fleet.deploy()
+    fleet.host_down("b")
+    fleet.delete_host("b")
+    fleet.move_application("db", "s1")
+    assert fleet.deploy(allow=("db", "shop")).code == 0
+    fleet.host_up("b")
+    assert [name for name, served in fleet.serving().items() if "db" in served] == ["s1"]
+
+
 def test_a_server_of_another_inventory_is_refused_although_the_own_client_has_no_record(tmp_path):
     fleet = JudgedFleet(tmp_path)
     fleet.deploy()
