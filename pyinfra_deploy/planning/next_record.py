@@ -158,7 +158,8 @@ class Attempt:
         """
         turns = {host: outcomes[host] for host in self.hosts if host in self.fleet.changing}
         if failed := [host for host, outcome in turns.items() if _has_failed(outcome)]:
-            unwell = (host for host in failed if turns[host].state is State.UNHEALTHY)
+            # A host that was unhealthy before says nothing about the build.
+            unwell = (host for host in failed if turns[host].state is State.UNHEALTHY and not self.fleet.failing(host))
             were_upgraded = any(INSTALL in turns[host].changed for host in unwell)
             return revisions.mark_failed(revision, failed, were_upgraded=were_upgraded)
         done = {host for host, outcome in turns.items() if outcome.state is State.OK}

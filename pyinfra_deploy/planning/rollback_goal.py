@@ -14,6 +14,7 @@ from pyinfra_deploy.record.revision import Accepted, Build, Revision, revision_o
 # Returns the user's command with another --to and, unless that is empty, another --limit.
 CommandFor = Callable[[str, str], str]
 REBUILD = "build the former version from its commit, and deploy it with --allow {}:downgrade"
+_UNPROVEN = frozenset({Result.STOPPED, Result.UNFINISHED})
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -89,8 +90,9 @@ def _is_later(history: History, number: str) -> bool:
 
 
 def _was_there(history: History, number: str) -> bool:
-    """Return whether a host has had this version or an earlier one."""
-    return any(version_key(each.number) <= version_key(number) for each in history.releases)
+    """Return whether a host has had this version or an earlier one; a deploy may have ended before the host's turn."""
+    had = (each for each in history.releases if each.result not in _UNPROVEN or each is history.current)
+    return any(version_key(each.number) <= version_key(number) for each in had)
 
 
 class NoWayBackError(Exception):

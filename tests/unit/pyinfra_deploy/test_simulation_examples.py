@@ -369,3 +369,30 @@ def test_a_rollback_does_not_start_a_second_copy_of_a_removed_database_unasked(t
     assert [each["code"] for each in fleet.rollback().report["plan"]["risks"]] == ["outdated-data"]
     assert fleet.rollback(allow=("db:outdated-data",)).code == 0
     assert "db" in fleet.hosts["s1"].containers
+
+
+def test_a_release_stays_the_former_version_although_a_returning_host_is_broken_with_it(tmp_path):
+    fleet = JudgedFleet(tmp_path, servers=3)
+    fleet.deploy()
+    fleet.release("shop")
+    fleet.delete_host("s1")
+    fleet.move_application("db", "b")
+    fleet.deploy(allow=("db",))
+    fleet.add_host("s1", "db")
+    assert fleet.deploy().code == 1
+    fleet.release("shop")
+    assert fleet.deploy().code == 1
+    assert "rollback: to acme 1.1.0" in fleet.rollback().text
+
+
+def test_a_new_host_that_has_never_had_its_turn_does_not_prevent_a_rollback(tmp_path):
+    fleet = JudgedFleet(tmp_path)
+    fleet.deploy()
+    fleet.change_secret("shop", mistyped=True)
+    fleet.add_host("c", "shop")
+    fleet.deploy()
+    fleet.deploy()
+    fleet.move_application("shop", "c")
+    fleet.release("shop", fails_on="c")
+    assert fleet.deploy().code == 1
+    assert "rollback: to acme 1.0.0" in fleet.rollback().text
