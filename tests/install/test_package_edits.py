@@ -88,6 +88,7 @@ def assert_becomes(host, wanted):
     """Consul restarts after the package manager has ended, so the host gets a moment."""
     with contextlib.suppress(AssertionError):
         host.wait_until(lambda: not differences(host, wanted), 30)
+        return
     found = differences(host, wanted)
     assert not found, "\n".join(found)
 
