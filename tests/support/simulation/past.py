@@ -41,6 +41,9 @@ class Past:
         of_database = self.database.witnesses, self.database.given_up, self.database.chosen
         for knowing in (*self.failed.values(), *self.abandoned.values(), *of_database):
             knowing.discard(host)
+        # Without a record, a host that returns keeps its choice.
+        if not self.database.witnesses:
+            self.database.given_up.clear()
 
     def note(self, run: Run, project: Project) -> None:
         """Learn from a command."""
