@@ -52,6 +52,10 @@ class Database:
         if not (run.does("deploy") or run.does("rollback") or run.does("remove")):
             return
         self.given_up -= run.answering
+        # It has started by a command that saw no record, so its host knows of no replacement.
+        started = (DATABASE in run.after[name].containers for name in run.after if name not in self._running)
+        if any(started) and not run.answering & self.witnesses:
+            self.given_up.clear()
         has_succeeded = run.does("deploy") and run.result.code == 0
         self.chosen = {name for name in wanted if has_succeeded and DATABASE in run.after[name].serving()}
         is_new = any(DATABASE not in run.before[name].containers for name in self.chosen)
